@@ -42,6 +42,9 @@ impl Core {
         if let (Some(first), Some(last)) = (entries.first(), entries.last()) {
             out.push(Effect::Observe(Observation::Fetched { first: first.id.index, last: last.id.index }));
         }
+        if self.log.is_damaged() {
+            self.note_damage(&entries, out);
+        }
         let mended = if self.log.is_damaged() { self.log.mend(&entries) } else { Vec::new() };
         self.log.fill(entries, |id| out.push(Effect::Observe(Observation::RotFound { id })));
         if !mended.is_empty() {

@@ -26,7 +26,7 @@ use std::mem::take;
 
 use super::role::Role;
 use super::{Core, Effect, Output, quorum};
-use crate::entry::{Entries, Entry};
+use crate::entry::{Entries, Entry, StoredEntry};
 use crate::log_view::View;
 use crate::message::{Body, Envelope};
 use crate::observation::Observation;
@@ -43,6 +43,8 @@ pub(super) struct Mending {
     asked_at: LocalTime,
     /// Number of requests since payloads last arrived.
     in_vain: u32,
+    /// The entry that the disk last reported as damaged, and how often in a row.
+    stays: (LogId, u32),
     /// The first entry that was mended.
     first: Option<LogId>,
     /// Requests of others that wait for this node's disk, one of each member at most.
@@ -164,12 +166,38 @@ impl Core {
         }
     }
 
+    /// Takes entries that the disk reports while the log is damaged. A segment is repaired as a whole, so the disk needs all its
+    /// lost payloads, also those that are still in memory.
+    #[cold]
+    pub(super) fn note_damage(&mut self, entries: &[StoredEntry], out: &mut impl Output) {
+        let damaged = || entries.iter().filter(|entry| entry.payload.is_none()).map(|entry| entry.id);
+        let (Some(first), Some(mending)) = (damaged().next(), &mut self.mending) else { return };
+        mending.stays = (first, if mending.stays.0 == first { mending.stays.1.saturating_add(1) } else { 1 });
+        if mending.stays.1 > 1 {
+            return; // The disk has got them before.
+        }
+        let in_memory = |id: LogId| match self.log.payload(id.index) {
+            View::Ready(payload) if self.log.holds(id) => Some(Entry { id, payload: payload.clone() }),
+            View::Ready(_) | View::Pending | View::Damaged(_) => None,
+        };
+        let entries: Vec<Entry> = damaged().filter_map(in_memory).collect();
+        if !entries.is_empty() {
+            out.push(Effect::Mend { entries });
+        }
+    }
+
+    /// Returns whether the same damage has outlasted several repairs. It may lie outside of the payloads.
+    pub(super) fn mends_in_vain(&self) -> bool {
+        self.mending.as_ref().is_some_and(|mending| mending.stays.1 > PATIENCE)
+    }
+
     /// Notes that the disk has the payloads of these entries again.
     #[cold]
     pub(super) fn on_mended(&mut self, now: LocalTime, mended: &[LogId], out: &mut impl Output) {
         mended.iter().for_each(|id| out.push(Effect::Observe(Observation::Mended { id: *id })));
         self.lacks = self.lacks.filter(|lacks| !mended.contains(lacks));
         let mending = self.mending.get_or_insert_default();
+        mending.stays = Default::default();
         mending.first = mending.first.into_iter().chain(mended.iter().copied()).min_by_key(|id| id.index);
         self.members.look_into(&self.log);
         if let Some(first) = mending.first.filter(|_| !self.log.is_damaged()) {

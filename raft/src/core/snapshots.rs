@@ -11,7 +11,8 @@
 //! ```
 //!
 //! A follower also asks for a snapshot if it cannot apply a committed entry whose payload is damaged on its disk, and the leader does
-//! not give it the entry ([`super::mending`]). Its answers to heartbeats then come with a `SnapshotAck` that names the entry by its
+//! not give it the entry, or its disk cannot be repaired
+//! ([`super::mending`]). Its answers to heartbeats then come with a `SnapshotAck` that names the entry by its
 //! index. So does a follower whose snapshot is damaged, because nothing else has the entries before its log. It votes, and does not
 //! campaign.
 //!
@@ -297,7 +298,7 @@ impl Core {
 
     /// Asks the leader for a snapshot, if this follower cannot go on without one.
     pub(super) fn ask_for_snapshot(&self, asked: Envelope, out: &mut impl Output) {
-        if let Some(lacks) = self.lacks.filter(|_| self.lacks_state() || self.seeks_in_vain()) {
+        if let Some(lacks) = self.lacks.filter(|_| self.lacks_state() || self.seeks_in_vain() || self.mends_in_vain()) {
             // Without a term, nobody takes it for a snapshot that was damaged on its way.
             let last = LogId { term: Term(0), ..lacks };
             self.answer(asked, Body::SnapshotAck { last, offset: 0, damaged: true }, IoId::NOTHING, out);

@@ -9,7 +9,7 @@
 //!
 //! Every entry of the new file matches its checksum, unless a later one has taken its place in the log. So neither a wrong payload
 //! nor a read that went wrong gets into the log. If a payload is still missing, or a disk operation fails, everything stays as it
-//! was until more payloads arrive.
+//! was until more payloads arrive. The entries that stand in the way are reported as damaged, because the node may not know of them.
 //!
 //! Only full segments are written again. The log closes the newest one first if it must.
 //! Not here: where the payloads come from ([`crate::core::mending`]).
@@ -25,7 +25,7 @@ use super::reader::{Frame, Reader, Record, Step};
 use super::writer::payload_of;
 use crate::entry::{Entry, StoredEntry};
 use crate::process::{DiskError, DiskOp, DiskReply};
-use crate::types::LogIndex;
+use crate::types::{LogId, LogIndex};
 
 /// Length of a read, unless a single frame is longer. Also the length at which a write ends.
 const PIECE_BYTES: u64 = 1 << 20;
@@ -63,6 +63,8 @@ struct Work {
     asked: u64,
     file_bytes: u64,
     mended: Vec<StoredEntry>,
+    /// Damaged entries whose payloads are not known.
+    missing: Vec<LogId>,
     /// The writes that are left, once everything was read.
     writes: Option<VecDeque<DiskOp>>,
 }
@@ -116,9 +118,11 @@ impl Mending {
         Next::Nothing
     }
 
-    /// Takes the end of an operation. Returns the next one, or the entries whose payloads are on the disk again.
+    /// Takes the end of an operation. Returns the next one, or entries: with the payloads that are on the disk again, or without
+    /// payloads if they stand in the way.
     pub(super) fn done(&mut self, result: Result<DiskReply, DiskError>, places: &Places) -> Result<DiskOp, Vec<StoredEntry>> {
         let State::Works(mut work) = std::mem::take(&mut self.state) else { return Err(Vec::new()) };
+        let was_read = matches!(result, Ok(DiskReply::Bytes(_)));
         let next = match result {
             Ok(DiskReply::Bytes(bytes)) => work.take(&bytes, &self.known, places),
             Ok(DiskReply::Done) => Ok(work.writes.as_mut().and_then(VecDeque::pop_front)),
@@ -136,6 +140,11 @@ impl Mending {
             }
             Err(Hopeless) => {
                 self.waits = true;
+                if was_read {
+                    // Without a missing payload, the damage lies elsewhere, and no payload will help.
+                    let first = self.known.get(&work.index).map(|entry| entry.id).filter(|_| work.missing.is_empty());
+                    return Err(work.missing.into_iter().chain(first).map(|id| StoredEntry { id, payload: None }).collect());
+                }
                 if work.writes.is_none() {
                     return Err(Vec::new());
                 }
@@ -148,7 +157,17 @@ impl Mending {
 
 impl Work {
     const fn on(segment: SegmentId, index: LogIndex) -> Self {
-        Self { segment, index, bytes: Vec::new(), reader: None, asked: 0, file_bytes: 0, mended: Vec::new(), writes: None }
+        Self {
+            segment,
+            index,
+            bytes: Vec::new(),
+            reader: None,
+            asked: 0,
+            file_bytes: 0,
+            mended: Vec::new(),
+            missing: Vec::new(),
+            writes: None,
+        }
     }
 
     fn read(&mut self, len: u64) -> DiskOp {
@@ -196,7 +215,7 @@ impl Work {
             bytes = rest;
             is_sealed = matches!(frame.records[..], [Record::Sealed { .. }]);
         }
-        self.begin_to_write()
+        if self.missing.is_empty() { Ok(self.begin_to_write()) } else { Err(Hopeless) }
     }
 
     /// Adds a damaged frame with the payloads that it lacks.
@@ -208,15 +227,14 @@ impl Work {
         known: &BTreeMap<LogIndex, Entry>,
         places: &Places,
     ) -> Result<(), Hopeless> {
-        let (mut mended, mut replaced) = (bytes[..length(frame)].to_vec(), 0);
+        let (mut mended, mut skipped) = (bytes[..length(frame)].to_vec(), 0);
         for (number, record) in frame.records.iter().enumerate() {
             let Record::Damaged(id) = record else { continue };
             let Some(entry) = known.get(&id.index).filter(|entry| entry.id == *id) else {
                 let holds = places.run(id.index, 0).first().is_some_and(|place| place.cursor.sequence == at.sequence);
-                if holds {
-                    return Err(Hopeless);
-                }
-                replaced += 1; // A later frame has another entry in its place.
+                // Otherwise a later frame has another entry in its place.
+                self.missing.extend(holds.then_some(*id));
+                skipped += 1;
                 continue;
             };
             let mut scratch = Vec::new();
@@ -237,7 +255,7 @@ impl Work {
             Step::Damaged(frame) => frame.damaged,
             Step::Incomplete { .. } | Step::Invalid(_) => return Err(Hopeless),
         };
-        if left != replaced {
+        if left != skipped {
             return Err(Hopeless);
         }
         self.bytes.extend_from_slice(&mended);
@@ -246,8 +264,8 @@ impl Work {
     }
 
     /// The first write; `None` if every frame was whole.
-    fn begin_to_write(&mut self) -> Result<Option<DiskOp>, Hopeless> {
-        let Some(writes) = &mut self.writes else { return Ok(None) };
+    fn begin_to_write(&mut self) -> Option<DiskOp> {
+        let writes = self.writes.as_mut()?;
         let (old, new) = (self.segment.file_name(), self.segment.unfinished_name());
         if self.file_bytes > SECTOR {
             writes.push_back(DiskOp::Allocate { file: new.clone(), len: self.file_bytes });
@@ -259,7 +277,7 @@ impl Work {
             writes.push_back(DiskOp::WriteSync { file: new.clone(), offset: from as u64, bytes });
         }
         writes.extend([DiskOp::Rename { from: new.clone(), to: old }, DiskOp::SyncDir]);
-        Ok(Some(DiskOp::Create { file: new }))
+        Some(DiskOp::Create { file: new })
     }
 }
 

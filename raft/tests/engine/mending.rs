@@ -129,3 +129,38 @@ fn a_damaged_entry_is_not_acknowledged() {
     assert!(committed(&group) >= LogIndex(7));
     assert_eq!(group.lost(1), []);
 }
+
+/// The member has read the second entry before it rotted. Only the repair of the first one meets this damage.
+#[test]
+fn a_repair_gets_further_payloads_that_its_segment_has_lost() {
+    for cache_bytes in [0, 1 << 20] {
+        let mut group = settled();
+        group.members[1].config.raft.limits.log_cache_bytes_max = cache_bytes;
+        group.rot(1, b"-third-");
+        group.restart(1);
+        group.hears = |body| !matches!(body, Body::Entries { .. });
+        group.tick();
+        group.rot(1, b"-first-");
+        group.hears = ALL;
+        for _ in 0..9 {
+            group.tick();
+        }
+        assert_eq!(group.told(1), b"-first--second--third--fourth-", "with a cache of {cache_bytes} bytes");
+        group.restart(1);
+        assert_eq!(group.lost(1), []);
+    }
+}
+
+/// No payload can repair the header of a segment.
+#[test]
+fn a_member_asks_for_a_snapshot_if_repairs_do_not_help() {
+    let mut group = settled();
+    group.rot(1, b"-third-");
+    group.restart(1);
+    group.members[1].files.values_mut().for_each(|bytes| bytes[0] ^= 1);
+    for _ in 0..20 {
+        group.tick();
+    }
+    // The leader tries to take one. This state machine has none.
+    assert!(group.members[0].observed.iter().any(|seen| matches!(seen, Observation::SnapshotDropped { .. })));
+}

@@ -1,7 +1,7 @@
 //! Payloads that a disk has lost are written again, whatever happens meanwhile.
 
 use bytes::Bytes;
-use squall_raft::entry::{Entry, Payload, Persist};
+use squall_raft::entry::{Entry, Payload, Persist, StoredEntry};
 use squall_raft::log_view::View;
 use squall_raft::process::{DiskError, DiskOp, DiskReply, OpId};
 use squall_raft::store::{Identity, Options, Recovered, StoreEvent, wal::Wal};
@@ -115,10 +115,11 @@ fn nothing_changes_before_all_payloads_of_a_segment_are_there_and_right() {
     let wrong = Entry { payload: Payload::Command(Bytes::from(vec![9; 900])), ..entry(3) };
     let short = Entry { payload: Payload::Noop, ..entry(3) };
     let later = Entry { id: LogId::new(2, 3), ..entry(3) };
-    for third in [None, Some(wrong), Some(short), Some(later)] {
+    for (third, in_the_way) in [(None, 3), (Some(wrong), 2), (Some(short), 2), (Some(later), 3)] {
         log.wal.mend([entry(2)].into_iter().chain(third).collect());
         log.work(|_, disk, op| Some(disk.carry_out(op)));
-        assert_eq!((segments(&log.disk), log.events.len()), (before.clone(), 0));
+        let damaged = StoreEvent::Fetched(vec![StoredEntry { id: entry(in_the_way).id, payload: None }]);
+        assert_eq!((segments(&log.disk), std::mem::take(&mut log.events)), (before.clone(), vec![damaged]));
     }
     log.wal.mend(vec![entry(3)]);
     log.work(|_, disk, op| Some(disk.carry_out(op)));
