@@ -123,6 +123,10 @@ impl<S: StateMachine> Node<S> {
             self.feed_witnesses(now, out);
         }
         let NodePhase::Running(running) = &mut self.phase else { return };
+        // Snapshots pile up while they are ahead of the durable log, and an idle node takes no further one.
+        if running.snapshots.has_surplus(self.config.raft.snapshots.retained) && running.may_remove_snapshots() {
+            running.remove_old_snapshots(&self.config.raft);
+        }
         running.snapshots.work(&self.config, &mut self.store, out);
     }
 
@@ -164,6 +168,11 @@ impl<S: StateMachine> Node<S> {
 }
 
 impl<S: StateMachine> Running<S> {
+    /// Returns whether the newest snapshot is known to have the state.
+    pub(super) fn may_remove_snapshots(&self) -> bool {
+        !self.core.lacks_state() && !self.snapshots.is_restoring()
+    }
+
     /// Removes the snapshots that newer ones replace. One that is being sent stays until the next call.
     fn remove_old_snapshots(&mut self, config: &Config) {
         let Self { core, snapshots, .. } = self;

@@ -387,7 +387,8 @@ impl<S: StateMachine> Node<S> {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let Running { core, seat, outbox, waiting, snapshots, .. } = &mut **running;
         core.evict(&mut EffectSink { store: &mut self.store, outbox, waiting, snapshots, out });
-        if snapshots.is_due(seat.applied()) || snapshots.has_work() {
+        if snapshots.is_due(seat.applied()) || snapshots.has_work() || snapshots.has_surplus(self.config.raft.snapshots.retained)
+        {
             self.work_on_snapshots(now, out);
         }
         self.store.flush(out);

@@ -517,6 +517,22 @@ impl<S: StateMachine> Snapshots<S> {
         self.kept.len()
     }
 
+    /// The number of those that cover no entry behind an index.
+    pub fn kept_up_to(&self, index: LogIndex) -> usize {
+        self.kept.iter().filter(|(last, _)| last.index <= index).count()
+    }
+
+    /// Returns whether more than one snapshot is left beside the retained ones. That one may wait for the next snapshot.
+    #[inline]
+    pub const fn has_surplus(&self, retained: u32) -> bool {
+        self.kept.len().saturating_sub(1) > retained as usize
+    }
+
+    /// Returns whether the newest snapshot is being read for the first time, so that it may still turn out damaged.
+    pub const fn is_restoring(&self) -> bool {
+        matches!(&self.draft, Some(Draft { step: Step::Restore(_), .. }))
+    }
+
     /// The number of files that wait for their removal.
     pub const fn garbage(&self) -> usize {
         self.garbage.len()
@@ -525,7 +541,7 @@ impl<S: StateMachine> Snapshots<S> {
     /// Removes old snapshots, except those that are being sent. The newest `count` stay. Only those up to `durable` are
     /// counted: a crash may take the end of the log, and the others cover more than the rest of it.
     pub fn retain(&mut self, count: usize, durable: LogIndex, is_being_sent: impl Fn(LogId) -> bool) {
-        let counted = self.kept.iter().filter(|(last, _)| last.index <= durable).count();
+        let counted = self.kept_up_to(durable);
         let old = self.kept.drain(..counted.saturating_sub(count));
         let (sent, gone): (Files, Files) = old.partition(|(last, _)| is_being_sent(*last));
         self.garbage.extend(gone.into_iter().map(|(last, _)| file_name(last)));

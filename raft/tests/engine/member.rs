@@ -141,6 +141,14 @@ impl<S: StateMachine> Member<S> {
         self.node.core().expect("it runs").log().cached_bytes()
     }
 
+    /// Completes the operations of snapshots, while those of the log wait.
+    pub fn disk_works_on_snapshots(&mut self) {
+        while let Some(at) = self.disk.iter().position(|(op, _)| self.node.is_of_snapshot(*op)) {
+            self.disk.make_contiguous()[..=at].rotate_right(1);
+            self.disk_works_once();
+        }
+    }
+
     /// Completes the oldest pending disk operation; false if there is none.
     pub fn disk_works_once(&mut self) -> bool {
         let Some((op, what)) = self.disk.pop_front() else {

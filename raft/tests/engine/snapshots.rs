@@ -3,6 +3,7 @@
 //! The storm covers clusters, crashes and leaders that send snapshots (`sim/scenarios/snapshots`).
 
 use bytes::Bytes;
+use squall_raft::applier::command::Command;
 use squall_raft::applier::kv::{Answer, Kv, Operation};
 use squall_raft::config::Snapshots;
 use squall_raft::entry::{Entry, Payload};
@@ -438,4 +439,33 @@ fn parts_that_make_no_snapshot_change_nothing() {
     let core = member.node.core().expect("it runs");
     assert_eq!((core.log().last(), core.commit_index()), (LogId::default(), LogIndex(0)));
     assert!(!member.observed.iter().any(|seen| matches!(seen, Observation::LogReplaced { .. })));
+}
+
+/// The leader has committed the entries without this member, so its snapshots get ahead of its own log.
+#[test]
+fn snapshots_that_piled_up_behind_a_slow_log_are_removed_when_it_is_durable() {
+    let mut member = Member::new(1, 3, Kv::default());
+    // Each entry needs a segment, which takes many operations.
+    member.config.raft.log.segment_bytes = 2_048;
+    member.files.clear();
+    member.restart();
+    let command = Command::Session { session: SessionId(1), sequence: 1, first_outstanding: 1, command: [0; 3_000] }.encode();
+    for index in 1..=12 {
+        let prev = if index == 1 { LogId::default() } else { LogId::new(1, index - 1) };
+        let entries = [Entry { id: LogId::new(1, index), payload: Payload::Command(command.clone()) }].into();
+        let message = Message { body: Body::Append { prev, entries, commit: LogIndex(index) }, ..part(prev, 0, 0, b"") };
+        member.input(Input::Message { from: NodeId(2), message });
+        member.ask(index, Request::Snapshot);
+        member.disk_works_on_snapshots();
+        member.disk_works_once();
+        member.disk_works_on_snapshots();
+    }
+    assert!(snapshots(&member).len() > 2);
+    // No further snapshot follows, which would remove the old ones.
+    while !member.node.snapshots_under_way().is_empty() {
+        member.disk_works_once();
+        member.disk_works_on_snapshots();
+    }
+    member.disk_works();
+    assert!(matches!(snapshots(&member).len(), 1 | 2), "{:?}", snapshots(&member));
 }
