@@ -44,6 +44,11 @@ impl Committed {
         self.last_index
     }
 
+    /// The hash of the committed log up to an index, if it is known.
+    pub(super) fn hash_at(&self, index: u64) -> Option<u64> {
+        self.log.get(index).map(|fixed| fixed.hash)
+    }
+
     /// Judges a commit up to `index`, which the log of the node reaches. A hash covers all entries before it, so if it
     /// agrees, everything below does.
     #[inline]

@@ -141,8 +141,9 @@ impl Mirror {
         )
     }
 
-    /// Judges a recovery: the node must have everything that its disk had promised, except for cuts under way.
-    pub(super) fn judge_recovery(&self, term: u64, vote: Option<u64>, recovered: &Recovered) -> Verdict {
+    /// Judges a recovery: the node must have everything that its disk had promised, except for cuts under way. Entries
+    /// that contradict committed ones may have given way to those: a leader's snapshot can be durable before the node reports it.
+    pub(super) fn judge_recovery(&self, term: u64, vote: Option<u64>, recovered: &Recovered, committed: &Committed) -> Verdict {
         if !self.seen {
             return Ok(());
         }
@@ -153,7 +154,11 @@ impl Mirror {
         let certain = self.promised.certain_to.map_or(promised.last_index(), |certain| certain.min(promised.last_index()));
         let kept = recovered.log.last_index() >= certain
             && promised.hash_at(certain).is_none_or(|hash| recovered.log.may_hold(certain, hash));
-        if kept && recovered.known { Ok(()) } else { Err(self.lost_entries(promised, certain, recovered)) }
+        let shared = certain.min(recovered.log.last_index());
+        let gave_way = committed
+            .hash_at(shared)
+            .is_some_and(|hash| recovered.log.hash_at(shared) == Some(hash) && !promised.may_hold(shared, hash));
+        if (kept || gave_way) && recovered.known { Ok(()) } else { Err(self.lost_entries(promised, certain, recovered)) }
     }
 
     #[cold]

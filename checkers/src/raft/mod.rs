@@ -220,7 +220,7 @@ impl RaftChecker {
         let (term, vote) = hard;
         let recovered = Recovered::find([&mirror.log, &mirror.promised.log], &self.ledger, last_index, last_hash);
         let verdict = if self.judges_disks {
-            mirror.judge_recovered_term(term).and_then(|()| mirror.judge_recovery(term, vote, &recovered))
+            mirror.judge_recovered_term(term).and_then(|()| mirror.judge_recovery(term, vote, &recovered, &self.committed))
         } else {
             Ok(())
         };
@@ -243,7 +243,7 @@ impl RaftChecker {
         let (term, vote) = hard;
         let recovered = Recovered { log: Log::ending_at(last_index, None), known: true };
         let verdict = if self.judges_disks {
-            mirror.judge_recovered_term(term).and_then(|()| mirror.judge_recovery(term, vote, &recovered))
+            mirror.judge_recovered_term(term).and_then(|()| mirror.judge_recovery(term, vote, &recovered, &self.committed))
         } else {
             Ok(())
         };

@@ -228,3 +228,25 @@ fn logs_from_before_the_first_observation() {
     let violation = observe(stopped).unwrap_err();
     assert_eq!(violation.property, AcknowledgedDurable, "{violation}");
 }
+
+/// Node 3 has an entry of term 1 that nobody else got. It crashes when the next leader's snapshot has just become durable.
+#[test]
+fn promised_entries_may_give_way_to_committed_ones_only() {
+    let mut story = Story::of(3);
+    story.elect(3, 1, &[2]);
+    story.append(3, 1);
+    let durable = story.sync(3);
+    story.ok(Observation::Stopped { node: 3 });
+    story.elect(1, 2, &[2]);
+    story.append_durably(1, 2);
+    story.follow(2, 1, 2);
+    let last_hash = story.hash_at(1, 1);
+    let started = Observation::Started { node: 3, boot: 2, term: 1, vote: Some(3), last_index: 1, last_hash };
+    let promised = story.hash_at(3, 1);
+    let message = format!(
+        "node 3 recovered a log up to index 1, which has hash {last_hash:016x} at index 1, and its disk had promised hash {promised:016x}"
+    );
+    story.clone().breaks(started, AcknowledgedDurable, &message, &[durable]);
+    story.commit(1, 2, 1);
+    story.ok(started);
+}
