@@ -239,6 +239,12 @@ impl Sessions {
             let (sessions, limits) = (self.open.len(), (self.sessions_max, self.answers_max));
             return Err(format!("found {sessions} sessions with up to {answers} answers, expected at most {limits:?}"));
         }
+        for (id, session) in &self.open {
+            let numbers = session.answers.iter().map(|cached| cached.sequence);
+            if !std::iter::once(session.first_outstanding).chain(numbers).is_sorted() {
+                return Err(format!("found answers of session {id} that are out of order, or no longer needed"));
+            }
+        }
         let digests = self.open.iter().flat_map(|(id, session)| {
             let answers = session.answers.iter().map(|cached| digest_of_answer(*id, cached.sequence, &cached.answer));
             answers.chain([session.digest_of_window(*id)])

@@ -76,6 +76,11 @@ impl Inflight {
         self.appends.iter().map(|sent| sent.end)
     }
 
+    /// The payload bytes under way, by the running count and by the appends themselves.
+    pub(super) fn bytes_counted_and_summed(&self) -> (u64, u64) {
+        (self.bytes, self.appends.iter().map(|sent| sent.bytes).sum())
+    }
+
     /// The limit that forbids another append, if any.
     #[must_use]
     pub fn bound_by(&self, room: Room) -> Option<Limit> {

@@ -11,6 +11,7 @@
 //! [`IoId`]s. A message that promises something persistent names the id that must be
 //! durable first ([`Effect::Send`]'s `after`), so that a driver cannot send it too early.
 
+pub(crate) mod audit;
 pub mod check_quorum;
 pub mod commit;
 pub mod election;

@@ -247,7 +247,7 @@ impl Core {
         run.entries.len() == 1 || run.entries.len() <= limits.append_entries_max as usize && run.bytes <= limits.append_bytes_max
     }
 
-    const fn room(&self) -> Room {
+    pub(super) const fn room(&self) -> Room {
         let limits = &self.config.limits;
         Room { appends_max: limits.inflight_appends_max, bytes_max: limits.inflight_bytes_max }
     }

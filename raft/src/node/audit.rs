@@ -4,6 +4,7 @@
 
 use super::{Node, Running};
 use crate::applier::{Applier, StateMachine};
+use crate::core::audit::ensure;
 use crate::core::role::Role;
 use crate::process::FileName;
 use crate::store::names::Owner;
@@ -28,14 +29,14 @@ impl<S: StateMachine> Node<S> {
         Backlog { writes: waiting.writes(), reads: waiting.reads(), messages: outbox.len() }
     }
 
-    /// Checks that the counts of the log, of a leader and of the sessions are right, and that sessions and snapshots keep to their
-    /// limits. It takes time for each entry and each answer that the node holds.
+    /// Checks, between any two inputs, that the node's counts are right, that it keeps to its limits, and that it has left no work
+    /// undone. It takes time for each entry and each answer that the node holds.
     ///
     /// # Errors
     /// The first difference, in words.
     pub fn audit(&self) -> Result<(), String> {
         let Some(running) = self.running() else { return Ok(()) };
-        running.core.log().audit()?;
+        running.core.audit()?;
         let (core, applied) = (&running.core, running.seat.applied());
         let order = [
             ("the purged head", core.log().head().index),
@@ -49,22 +50,18 @@ impl<S: StateMachine> Node<S> {
         if let Some([(first, one), (second, other)]) = order.array_windows().find(|[one, other]| one.1 > other.1) {
             return Err(format!("found {first} at {one}, behind {second} at {other}"));
         }
-        if let Role::Leader(leader) = running.core.role() {
-            let (found, expected) = (leader.uncommitted_bytes, running.core.uncommitted_bytes());
-            if found != expected {
-                return Err(format!("found a count of {found} uncommitted bytes at a leader, expected {expected}"));
-            }
-            let has_committed_all = core.commit_index() == core.log().last().index;
-            if core.membership().is_joint() && has_committed_all && leader.handover.is_none() && !core.is_witness() {
-                return Err("found a leader that does not end a change of the members".to_owned());
-            }
-        }
-        // Beside those that are retained, one may be newer than the durable log, and each member may be getting an old one.
-        let retained = usize::try_from(self.config.raft.snapshots.retained).unwrap_or(usize::MAX);
-        let (kept, kept_max) = (running.snapshots.kept(), retained.saturating_add(1 + core.membership().members().len()));
-        if kept > kept_max {
-            return Err(format!("found {kept} snapshots on the disk, expected at most {kept_max}"));
-        }
+        // Beside those that are retained, one may wait for the next, and each follower may be getting an old one.
+        let retained = self.config.raft.snapshots.retained as usize;
+        let kept = running.snapshots.kept_up_to(core.durable_log().index);
+        let kept_max = retained.saturating_add(1 + core.shipments().count());
+        ensure!(
+            kept <= kept_max || !running.may_remove_snapshots(),
+            "found {kept} snapshots on the disk, expected at most {kept_max}"
+        );
+        let keeps_state = core.is_witness() && running.is_other_kind() && core.present_members().0 < applied;
+        ensure!(!keeps_state, "found a witness with a state machine");
+        let (forwards, forwards_max) = (running.waiting.forwards(), running.forwards_max);
+        ensure!(forwards <= forwards_max, "found {forwards} forwarded commands, expected at most {forwards_max}");
         running.seat.here().map_or(Ok(()), Applier::audit)
     }
 

@@ -73,6 +73,8 @@ pub struct DriverLimits {
     pub older_nodes: usize,
     /// These nodes run it again at each start whose number is a multiple of this one; 0 for never.
     pub older_again: u64,
+    /// True if the other limits are low as well, and streams take only parts of some writes.
+    pub is_tight: bool,
 }
 
 /// True for an order of an operator whose answer may take long.
@@ -116,6 +118,9 @@ pub trait Arena<P: Process>: Sized {
     fn violation(&mut self) -> Option<Box<Violation>> {
         None
     }
+
+    /// Notes that the run ends with an idle cluster and no fault in force. [`Self::final_violation`] may then demand more.
+    fn came_to_rest(&mut self) {}
 
     /// Like [`Self::violation`], at the end of a run and after a final audit. Nothing runs afterwards.
     fn final_violation(&mut self) -> Option<Box<Violation>> {

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::findings::Findings;
 use super::shard::Shard;
 use super::sweep::Job;
+use crate::scenario::Mark;
 
 /// The number of runs of a generation. Workers wait for each other at its end, so it should last some seconds.
 const RUNS: u64 = 512;
@@ -20,6 +21,9 @@ const RUNS_PER_SCENARIO: u64 = 4;
 
 /// The novelty that each scenario is credited with, so that the shares become even when nothing is new any more.
 const CREDIT: u64 = 100;
+
+/// The runs of a scenario after which a mark counts as missing.
+pub const RUNS_TO_MISS: u64 = 128;
 
 /// One of so many runs of a scenario is run twice, to compare the two.
 const TWICE_ONE_IN: u64 = 64;
@@ -58,6 +62,9 @@ pub struct Explored {
     pub ended: BTreeSet<u64>,
     /// Features and failures of its runs.
     pub findings: Findings,
+    /// The marks that its runs must reach, and that no complete generation has reached.
+    #[serde(default)]
+    pub sought: Vec<Mark>,
 }
 
 impl Explored {
@@ -65,7 +72,14 @@ impl Explored {
     #[must_use]
     pub fn new(name: String, text_hash: String, swarm: bool) -> Self {
         let (ended, findings) = (BTreeSet::new(), Findings::default());
-        Self { name, text_hash, swarm, runs: 0, novelty: 0, known: 0, ended, findings }
+        Self { name, text_hash, swarm, runs: 0, novelty: 0, known: 0, ended, findings, sought: Vec::new() }
+    }
+
+    /// The marks that it should have reached by now, and has not.
+    #[must_use]
+    pub fn missing(&self) -> Vec<Mark> {
+        let is_missing = |mark: &Mark| self.runs_ended() >= RUNS_TO_MISS && !self.findings.has_reached(*mark);
+        self.sought.iter().copied().filter(is_missing).collect()
     }
 
     /// The number of its runs that have ended.
@@ -81,6 +95,7 @@ impl Explored {
         self.known = known;
         self.runs = self.runs_ended();
         self.ended.clear();
+        self.sought.retain(|mark| !self.findings.has_reached(*mark));
     }
 }
 
@@ -156,7 +171,8 @@ impl Exploration {
         Job { scenario, seed: self.base_seed.wrapping_add(step), twice: run.is_multiple_of(TWICE_ONE_IN) }
     }
 
-    /// The number of runs of each scenario in the present generation: one for each, and the others by weight.
+    /// The number of runs of each scenario in the present generation: one for each, and the others by weight. Runs in search
+    /// of a mark come on top.
     fn shares(&self) -> Vec<u64> {
         let count = self.scenarios.len() as u64;
         let spare = u128::from(RUNS.max(count * RUNS_PER_SCENARIO) - count);
@@ -168,7 +184,15 @@ impl Exploration {
             below += weight;
             1 + u64::try_from(below * spare / all - before).unwrap_or(0)
         };
-        weights.iter().map(share).collect()
+        // A part of the engine that does nothing breaks no rule. Only a missing mark shows it, so the search for one is quick.
+        let seeks = |scenario: &Explored| {
+            if scenario.sought.is_empty() {
+                0
+            } else {
+                scenario.runs.saturating_mul(7).min(RUNS_TO_MISS.saturating_sub(scenario.runs))
+            }
+        };
+        weights.iter().map(share).zip(&self.scenarios).map(|(share, scenario)| share.max(seeks(scenario))).collect()
     }
 
     /// The weight of each scenario. If nothing is new, scenarios with `swarm: true` get half of all runs, as in
@@ -212,6 +236,21 @@ mod tests {
     fn shares(exploration: &Exploration) -> Vec<usize> {
         let jobs = exploration.jobs();
         (0..3).map(|scenario| jobs.iter().filter(|job| job.scenario == scenario).count()).collect()
+    }
+
+    #[test]
+    fn a_mark_is_sought_until_it_is_reached_or_missing() {
+        let seeking = |n: u64| Explored { sought: vec![Mark::Busy], ..Explored::new(n.to_string(), String::new(), false) };
+        let mut exploration = Exploration::new(7, Shard::default(), (0..128).map(seeking).collect());
+        for runs in [4, 32, RUNS_TO_MISS] {
+            assert_eq!(exploration.scenarios[0].missing(), []);
+            for job in exploration.jobs() {
+                exploration.add(&job, &features(&[if job.scenario == 0 { "other" } else { "mark busy" }.to_owned()]));
+            }
+            assert_eq!(exploration.scenarios[0].runs, runs);
+        }
+        assert_eq!(exploration.scenarios[0].missing(), [Mark::Busy]);
+        assert_eq!((exploration.scenarios[1].runs, exploration.scenarios[1].missing()), (12, Vec::new()));
     }
 
     #[test]

@@ -10,6 +10,7 @@ use super::cause::cause;
 use super::single::Judged;
 use super::verdict::Verdict;
 use crate::run::finish::Outcome;
+use crate::scenario::Mark;
 
 /// The start of the name of each feature that is a mark.
 const MARK: &str = "mark ";
@@ -96,6 +97,12 @@ impl Findings {
     #[must_use]
     pub fn marks(&self) -> u64 {
         self.features.keys().filter(|name| name.starts_with(MARK)).count() as u64
+    }
+
+    /// Returns whether any run has reached a mark.
+    #[must_use]
+    pub fn has_reached(&self, mark: Mark) -> bool {
+        self.features.contains_key(&format!("{MARK}{}", mark.name()))
     }
 
     /// The number of failed runs.

@@ -26,7 +26,7 @@ pub struct Turns {
 }
 
 impl Turns {
-    /// The bundled scenarios whose runs are expected to pass.
+    /// The bundled scenarios whose runs are expected to pass, or to make progress.
     #[must_use]
     pub fn bundled(base_seed: u64) -> Self {
         Self::of(base_seed, |_| true)
@@ -39,7 +39,7 @@ impl Turns {
             .into_iter()
             .filter(|source| takes(&source.name))
             .filter_map(|source| Some(Named { scenario: source.scenario().ok()?, name: source.name }))
-            .filter(|named| named.scenario.expect == Expect::Pass)
+            .filter(|named| matches!(named.scenario.expect, Expect::Pass | Expect::Progresses))
             .partition(|named| named.scenario.swarm);
         Self { base_seed, swarms, others }
     }
@@ -50,10 +50,19 @@ impl Turns {
     /// If no scenario was chosen.
     #[must_use]
     pub fn plan(&self, run: u64) -> Plan {
+        self.plan_again(run, 0)
+    }
+
+    /// A further plan of a run's scenario. Attempt 0 is the run itself.
+    ///
+    /// # Panics
+    /// If no scenario was chosen.
+    #[must_use]
+    pub fn plan_again(&self, run: u64, attempt: u64) -> Plan {
         let (first, second) = if run.is_multiple_of(2) { (&self.swarms, &self.others) } else { (&self.others, &self.swarms) };
         let scenarios = if first.is_empty() { second } else { first };
         let place = usize::try_from(run / 2).unwrap_or(0) % scenarios.len();
         let Named { name, scenario } = &scenarios[place];
-        Plan::draw(name, scenario, mix(self.base_seed, run, 0, 0, 0) >> 16)
+        Plan::draw(name, scenario, mix(self.base_seed, run, attempt, 0, 0) >> 16)
     }
 }

@@ -160,6 +160,12 @@ impl Disk {
         self.folder.changes.len() + self.files.iter().flatten().map(|file| file.edits.len()).sum::<usize>()
     }
 
+    /// Returns whether a sync has promised a file's name, and no change of its content waits for one.
+    pub(crate) fn is_synced(&self, name: &FileName) -> bool {
+        let waits = |file: &File| file.edits.iter().any(|edit| edit.hold == file::Hold::Dirty && !edit.promised);
+        self.folder.promised().get(name) == self.folder.live.get(name) && !self.file(name).is_ok_and(waits)
+    }
+
     /// The first byte that the last [`DiskOp::Sync`] or [`DiskOp::WriteSync`] changed in its file's promised image;
     /// `u64::MAX` if it changed none. A reader that follows a file can skip the bytes before it.
     #[must_use]

@@ -14,6 +14,7 @@
 //! A run has one thread, and its plan is its only input. Not here: many runs and panics ([`crate::campaign`]). Read
 //! next: [`Run`], then [`clients`], [`faults`], `phases`, [`finish`].
 
+mod audits;
 pub mod clients;
 mod crash;
 pub(crate) mod disorder;
@@ -121,6 +122,7 @@ pub struct Run<S: Subject, A = World<Node<<S as Subject>::Machine>>> {
     /// From this time on nothing disturbs the cluster, not even late duplicates.
     quiet_at_ns: u64,
     instant: (u64, u64),
+    audit_turn: audits::Turn,
     ended: Option<Ending>,
     /// The marks before the last leader was killed. Later ones do not count.
     marks_before_silence: Option<Marks>,
@@ -311,6 +313,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             healed_at_ns: 0,
             quiet_at_ns: u64::MAX,
             instant: (0, 0),
+            audit_turn: audits::Turn::default(),
             ended: None,
             marks_before_silence: None,
             wrong_at_ns: None,
@@ -385,6 +388,10 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     /// Carries out one event of the arena and everything that follows from it.
     pub fn step(&mut self, observer: &mut dyn Observer<Node<S::Machine>>) {
         let step = self.arena.step(&mut Both::of(&mut self.judge, observer));
+        // Before the run acts, because the judge has seen everything that the nodes did until now.
+        if self.options.checks && (self.arena.events() >= self.audit_turn.due || !self.judge.to_audit.is_empty()) {
+            self.audit_nodes();
+        }
         match step {
             Step::Internal => {}
             Step::AtDiskOp { node, nth } => self.at_disk_op(node, nth, observer),
@@ -535,6 +542,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             ClientAction::Accuse { found } => {
                 self.ended.get_or_insert_with(|| Ending::Violated(Violation::new(Property::Linearizability, found)));
             }
+            ClientAction::LostSession { unused_ns } => self.judge_lost_session(unused_ns),
             ClientAction::SendLate { at_ns, to, request } => {
                 let i = u32::try_from(self.late.len()).unwrap_or(u32::MAX);
                 if let Request::Command { session, sequence, .. } = &request {
@@ -543,6 +551,18 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
                 self.late.push((client, to, request));
                 self.wake(at_ns, AlarmToken::Late(i), observer);
             }
+        }
+    }
+
+    /// Judges the end of a session. It needs a full table, or enough time without a command.
+    #[cold]
+    fn judge_lost_session(&mut self, unused_ns: u64) {
+        let (expiry_ns, sessions_max) = (self.plan.engine.session_expiry.0, self.plan.engine.limits.sessions_max);
+        let may_be_full = self.judge.applied_last.is_some_and(|(.., index)| index > sessions_max);
+        let may_be_old = expiry_ns > 0 && self.judge.led_ns_max(unused_ns) >= expiry_ns;
+        if self.options.checks && !may_be_full && !may_be_old {
+            let found = format!("found a session closed at most {unused_ns} ns after its last command, and there is room for it");
+            self.ended.get_or_insert_with(|| Ending::Violated(Violation::new(Property::ExactlyOnce, found)));
         }
     }
 

@@ -88,6 +88,7 @@ pub fn driver(plan: &Plan) -> DriverLimits {
         batch_requests_max: count(engine.batch_requests_max),
         older_nodes: count(engine.older_nodes),
         older_again: engine.older_again,
+        is_tight: engine.tight_driver,
     }
 }
 

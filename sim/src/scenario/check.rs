@@ -311,6 +311,7 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         ("lease_reads", engine.lease_reads),
         ("follower_reads", engine.follower_reads),
         ("cluster_clients", engine.cluster_clients),
+        ("tight_driver", engine.tight_driver),
         ("preallocate", engine.preallocate),
     ];
     for (name, switch) in switches {
@@ -319,6 +320,7 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
     range(problems, &path.field("priority"), engine.priority, 0, PRIORITY_MAX);
     range(problems, &path.field("segment_bytes"), engine.segment_bytes, SEGMENT_BYTES.0, SEGMENT_BYTES.1);
     range(problems, &path.field("zero_ahead_bytes"), engine.zero_ahead_bytes, 0, ZERO_AHEAD_BYTES_MAX);
+    range(problems, &path.field("older_snapshots"), engine.older_snapshots, 0, 16);
     range(problems, &path.field("piece_bytes"), engine.piece_bytes, PIECE_BYTES_MIN, PIECE_BYTES_MAX);
     range(problems, &path.field("snapshot_entries"), engine.snapshot_entries, 0, SNAPSHOT_ENTRIES_MAX);
     range(problems, &path.field("snapshot_bytes"), engine.snapshot_bytes, 0, SNAPSHOT_BYTES_MAX);

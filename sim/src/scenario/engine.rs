@@ -198,6 +198,15 @@ settings! {
         set(config): config.snapshots.trailing_entries = trailing_entries;
     }
 
+    /// The snapshots that a node keeps beside its newest one.
+    older_snapshots {
+        said: Range<u64> = Range::fixed(0), [];
+        drawn: u64, [default, skip_serializing_if = "is_nothing"];
+        draw(pick, engine): pick.setting("older_snapshots", engine.older_snapshots);
+        say(older_snapshots): Range::fixed(older_snapshots);
+        set(config): config.snapshots.retained = u32::try_from(older_snapshots).unwrap_or(u32::MAX).saturating_add(1);
+    }
+
     /// The time that a command takes. Most take the shortest, and one in 32 takes any time of the spread.
     apply_time {
         said: Range<Nanos> = Range::fixed(Nanos(0)), [];
@@ -268,6 +277,15 @@ settings! {
         draw(pick, engine): pick.setting("batch_requests_max", engine.batch_requests_max);
         say(batch_requests_max): Range::fixed(batch_requests_max);
         set(_config): { let _of_the_driver = batch_requests_max; };
+    }
+
+    /// True if the driver's other limits are so low that runs reach them, and its streams take only parts of some writes.
+    tight_driver {
+        said: Range<bool> = Range::fixed(false), [];
+        drawn: bool, [default, skip_serializing_if = "is_off"];
+        draw(pick, engine): pick.setting("tight_driver", engine.tight_driver);
+        say(tight_driver): Range::fixed(tight_driver);
+        set(_config): { let _of_the_driver = tight_driver; };
     }
 
     /// The voters without a state machine, which are the last nodes.

@@ -217,3 +217,14 @@ fn wrong_usage_is_refused_before_anything_runs() {
         assert!(said.code == 2 && said.out.is_empty() && said.err.contains(message), "{arguments:?}: {said:?}");
     }
 }
+
+#[test]
+fn a_mark_that_many_runs_do_not_reach_fails_the_hunt() {
+    let folder = Folder::new("hunt-marks");
+    folder.write("idle.ron", r#"Scenario(nodes: 1, safety: "1s", clients: [Kv(count: 1)], sometimes: ["busy"])"#);
+    let hunt = |runs| folder.squall(&["hunt", "idle.ron", "--arena", "world", "--runs", runs, "--json"]);
+    assert_eq!(hunt("8").code, 0, "the mark may be rare");
+    let said = hunt("128");
+    assert_eq!((said.code, &said.json()["results"][0]["missing"]), (15, &json!(["busy"])), "{said:?}");
+    assert!(said.err.contains("idle: found no busy in 128 runs"), "{said:?}");
+}

@@ -9,6 +9,7 @@
 //! Not here: single messages ([`super::transport`]).
 
 use squall_checkers::violation::{Property, Violation};
+use squall_raft::server::Shutdown;
 use squall_raft::server::stats::Stats;
 use squall_raft::types::{LocalTime, NodeId};
 
@@ -17,6 +18,10 @@ use crate::scenario::check::PEER_MESSAGES_MAX;
 
 /// The most messages that wait for a peer, in both lanes together.
 const BACKLOG_OF_PEER_MAX: u64 = 2 * PEER_MESSAGES_MAX;
+
+/// The tasks of an idle server for itself and its two clients, and those for each other node.
+const TASKS_MAX: usize = 10;
+const TASKS_PER_NODE_MAX: usize = 3;
 
 /// The network traffic of a server.
 pub(super) fn traffic(stats: &Stats) -> Traffic {
@@ -43,6 +48,31 @@ pub(super) fn violation(node: NodeId, stats: &Stats, garbled: u64) -> Option<Box
              another sender; expected at most {garbled} malformed, as all others are of our own"
         );
         Violation::new(Property::Transport, found)
+    })
+}
+
+/// Judges the report of a shutdown. `had_time` is true if none of its steps has reached its time limit. `busy` names a part of the
+/// machine that still works.
+pub(super) fn shutdown(node: NodeId, shutdown: Shutdown, had_time: bool, busy: Option<&str>) -> Option<Box<Violation>> {
+    let found = match (shutdown.tasks_left, busy) {
+        (0, Some(part)) => format!("reports no task, and its {part} still works"),
+        (left @ 1.., _) if had_time => format!("gives up {left} tasks before its time is over"),
+        _ if had_time && !shutdown.drained => "gives up requests before its time is over".to_owned(),
+        _ => return None,
+    };
+    Some(Violation::new(Property::Liveness, format!("the shutdown of node {node} {found}")))
+}
+
+/// Judges a server over a span without faults and requests, in which it got `new` connections. Clients and peers dial again at
+/// once, which hides a lost one.
+pub(super) fn rest(node: NodeId, new: u64, tasks: usize, nodes: usize) -> Option<Box<Violation>> {
+    if new > 0 {
+        let found = format!("found {new} new connections at node {node}, though nothing disturbed the old ones");
+        return Some(Violation::new(Property::Transport, found));
+    }
+    let tasks_max = TASKS_MAX + TASKS_PER_NODE_MAX * nodes;
+    (tasks > tasks_max).then(|| {
+        Violation::new(Property::Bounded, format!("found {tasks} tasks at the idle node {node}, expected at most {tasks_max}"))
     })
 }
 
@@ -90,6 +120,15 @@ mod tests {
         assert_eq!(judged(Stats { malformed: 2, ..full }), None, "faults changed two of them");
         assert_eq!(judged(Stats { malformed: 3, ..full }), Some(Property::Transport));
         assert_eq!(judged(Stats { impostors: 1, ..full }), Some(Property::Transport));
+    }
+
+    #[test]
+    fn a_shutdown_waits_as_long_as_it_may_and_reports_what_is_left() {
+        let passes =
+            |drained, tasks_left, had_time, busy| shutdown(NodeId(1), Shutdown { drained, tasks_left }, had_time, busy).is_none();
+        assert!(passes(true, 0, true, None) && passes(false, 1, false, Some("disk")));
+        assert!(!passes(true, 0, false, Some("disk")));
+        assert!(!passes(true, 1, true, Some("disk")) && !passes(false, 0, true, None));
     }
 
     #[test]

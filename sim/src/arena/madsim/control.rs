@@ -13,8 +13,6 @@ use squall_raft::applier::StateMachine;
 use squall_raft::node::Node;
 use squall_raft::node::request::Request;
 use squall_raft::process::Boot;
-use squall_raft::server::codec::{self, KINDS_AT_FIRST, PART_BYTES_MIN};
-use squall_raft::server::limits::Limits;
 use squall_raft::server::{Server, ServerConfig};
 use squall_raft::types::{BootNumber, NodeId};
 
@@ -22,50 +20,17 @@ use super::audit;
 use super::cluster_gateway::ClusterGateway;
 use super::env::{self, SimEnv};
 use super::journal::Entry;
+use super::limits::{DRAIN_NS, limits};
 use super::orders::Orders;
 use super::shared::lock;
 use super::tap::Scribe;
+use super::wire;
 use super::{BURIAL, Field, Madsim};
-use crate::arena::DriverLimits;
 use crate::clock::{Clock, RATE_PPM_MAX, RATE_PPM_MIN};
 use crate::disk::{Crash, DiskFault, DiskWeather, FaultOutcome};
 use crate::entropy::v1::{between, mix};
 use crate::network::{Fate, LinkFaults, LinkWeather};
-use crate::scenario::check::PEER_MESSAGES_MAX;
 use crate::world::{CLOCK_ORIGIN_NS, ClientId, Observer, RequestHandle, Status, WorldEvent};
-
-/// The time after which a node closes the connection of clients that are silent.
-const SESSION_IDLE_NS: u64 = 1_000_000_000;
-
-/// The most requests that a client's connection has under way. Runs reach it.
-const SESSION_REQUESTS_MAX: usize = 8;
-
-/// The longest duration of each step of a shutdown.
-const DRAIN_NS: u64 = 200_000_000;
-
-/// The parts of long messages from this node are as short as they may be, so that messages end anywhere in them.
-const NODE_OF_SHORT_PARTS: NodeId = NodeId(2);
-
-fn limits(raft: &squall_raft::config::Config, drawn: Option<DriverLimits>, is_older: bool) -> Limits {
-    let defaults = Limits::for_config(raft);
-    let has_short_parts = drawn.is_some() && raft.me.node == NODE_OF_SHORT_PARTS;
-    let part_bytes = if has_short_parts { PART_BYTES_MIN } else { defaults.codec.part_bytes };
-    let queue_max = drawn.map_or(usize::try_from(PEER_MESSAGES_MAX).unwrap_or(usize::MAX), |drawn| drawn.peer_messages_max);
-    Limits {
-        codec: codec::Limits { part_bytes, ..defaults.codec },
-        kinds: if is_older { KINDS_AT_FIRST } else { defaults.kinds },
-        control_messages_max: queue_max,
-        bulk_messages_max: queue_max,
-        batch_requests_max: drawn.map_or(defaults.batch_requests_max, |drawn| drawn.batch_requests_max),
-        // All clients of a run share one connection to each node, which must not wait until so many requests are handed over.
-        session_requests_max: drawn
-            .map_or(defaults.session_requests_max, |drawn| (drawn.batch_requests_max / 2).clamp(2, SESSION_REQUESTS_MAX)),
-        drain_ns: if drawn.is_some() { DRAIN_NS } else { defaults.drain_ns },
-        // Short enough that a run sees it.
-        session_idle_ns: if drawn.is_some() { SESSION_IDLE_NS } else { defaults.session_idle_ns },
-        ..defaults
-    }
-}
 
 /// Processes.
 impl<M: StateMachine + Send + 'static> Madsim<M> {
@@ -127,6 +92,8 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         machine.entropy_key = draw(Field::BootEntropy);
         machine.entropy_draws = 0;
         machine.garbled = 0;
+        machine.applies = false;
+        machine.has_short_writes = self.driver.is_some_and(|driver| driver.is_tight);
         Boot { now: clock.local(now_ns), entropy: machine.entropy_key, number: host.boot }
     }
 
@@ -143,7 +110,13 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         let gateway = &self.gateways[at];
         let is_heard = self.runtime.block_on(gateway.is_heard());
         let (lost_before, not_ready_before) = (gateway.lost(), gateway.not_ready());
-        let drained = self.runtime.block_on(async move { server.shutdown().await }).drained;
+        let began = self.shared.local_now(at);
+        let shutdown = self.runtime.block_on(server.shutdown());
+        let had_time = self.shared.local_now(at) < began.plus_ns(DRAIN_NS);
+        let busy = self.shared.machine(at).busy();
+        if let Some(violation) = audit::shutdown(node, shutdown, had_time, busy) {
+            self.violation.get_or_insert(violation);
+        }
         // The last answers are still on their way.
         let latency = Duration::from_nanos(self.base.latency_max_ns) + BURIAL;
         self.runtime.block_on(async move { madsim::time::sleep(latency).await });
@@ -153,7 +126,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
                 format!("found {not_ready} commands that a shutdown of node {node} refused, though the node had taken them");
             self.violation.get_or_insert_with(|| Violation::new(Property::ExactlyOnce, found));
         }
-        if is_heard && drained && lost > 0 {
+        if is_heard && shutdown.drained && lost > 0 {
             let found =
                 format!("found {lost} requests without an answer after a shutdown of node {node}, which said that all had one");
             self.violation.get_or_insert_with(|| Violation::new(Property::Liveness, found));
@@ -257,6 +230,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.read_journal(observer);
         let Some(at) = self.position(to) else { return false };
         self.counters.requests += 1;
+        self.shared.judge(wire::request(&request));
         let now_ns = self.shared.now_ns();
         let event = WorldEvent::Requested { client, handle, to, request: &request, fate: Fate::default(), due_ns: now_ns };
         self.trace.emit(now_ns, observer, event);

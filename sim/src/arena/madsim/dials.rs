@@ -11,11 +11,13 @@ pub(super) struct Dials {
     failed_ns: BTreeMap<usize, u64>,
     /// The longest time from one dial to the next.
     pause_ns_max: u64,
+    /// The number of dials to each machine.
+    counts: BTreeMap<usize, u64>,
 }
 
 impl Dials {
     pub(super) const fn new(pause_ns_max: u64) -> Self {
-        Self { failed_ns: BTreeMap::new(), pause_ns_max }
+        Self { failed_ns: BTreeMap::new(), pause_ns_max, counts: BTreeMap::new() }
     }
 
     /// A client dials a machine.
@@ -23,6 +25,7 @@ impl Dials {
     /// # Errors
     /// If the last attempt is too long ago.
     pub(super) fn begin(&mut self, machine: usize, now_ns: u64) -> Verdict {
+        *self.counts.entry(machine).or_default() += 1;
         let (before_ns, max_ns) = (self.failed_ns.insert(machine, now_ns).unwrap_or(now_ns), self.pause_ns_max);
         let paused_ns = now_ns - before_ns;
         if paused_ns <= max_ns {
@@ -31,6 +34,11 @@ impl Dials {
         let found =
             format!("found {paused_ns} ns between two dials of a client to machine {machine}, expected at most {max_ns} ns");
         Err(Violation::new(Property::Transport, found))
+    }
+
+    /// How often clients have dialled a machine.
+    pub(super) fn count(&self, machine: usize) -> u64 {
+        self.counts.get(&machine).copied().unwrap_or(0)
     }
 
     /// The dial has succeeded.

@@ -97,8 +97,11 @@ impl Env for SimEnv {
         let (cluster, range_ns) = self.apply_time;
         let took_ns = commands.map(|index| duration_ns(range_ns, cluster.0, index)).sum();
         let end = self.sleep_until(self.now().plus_ns(took_ns));
+        let (shared, machine) = (Arc::clone(&self.shared), self.machine);
+        shared.machine(machine).applies = true;
         self.spawn(async move {
             end.await;
+            shared.machine(machine).applies = false;
             work();
         });
     }

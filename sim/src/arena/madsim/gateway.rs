@@ -21,7 +21,7 @@ use crate::arena::is_patient;
 use crate::world::{ClientId, RequestHandle};
 
 /// The longest pause between two attempts to connect.
-const REDIAL_MAX_NS: u64 = 100_000_000;
+pub(super) const REDIAL_MAX_NS: u64 = 100_000_000;
 
 /// The longest time without a frame to a node, well below the time after which it closes a silent connection.
 const KEEPALIVE_NS: u64 = 300_000_000;

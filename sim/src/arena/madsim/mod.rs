@@ -20,11 +20,13 @@ mod emit;
 mod env;
 mod gateway;
 mod journal;
+mod limits;
 mod orders;
 mod shared;
 mod stream;
 mod tap;
 mod transport;
+mod wire;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
@@ -44,6 +46,7 @@ use self::cluster_gateway::ClusterGateway;
 use self::dials::Dials;
 use self::env::SimEnv;
 use self::gateway::Gateway;
+use self::limits::SESSION_IDLE_NS;
 use self::shared::{Machine, Shared, lock};
 use self::transport::Transport;
 use super::{Arena, DriverLimits, Traffic, Watch};
@@ -112,6 +115,8 @@ pub struct Madsim<M: StateMachine + Send + 'static> {
     traffic: Traffic,
     inexpressible: BTreeMap<&'static str, u64>,
     boot_key: u64,
+    /// True if the run has ended without any fault in force.
+    is_at_rest: bool,
     timekeeper: AbortHandle,
     clients: madsim::task::NodeId,
     runtime: Runtime,
@@ -184,6 +189,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             traffic: Traffic::default(),
             inexpressible: BTreeMap::new(),
             boot_key: entropy.key(Owner::Boot, 0),
+            is_at_rest: false,
             timekeeper,
             clients: clients.id(),
             runtime,
@@ -227,6 +233,25 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             let found = format!("node {} does without what older releases lack, though all members are upgraded", host.id);
             self.violation.get_or_insert_with(|| Violation::new(Property::Liveness, found));
         }
+    }
+
+    /// Lets a cluster without faults rest for longer than any connection may be silent, and judges its servers.
+    fn audit_rest(&self) -> Option<Box<Violation>> {
+        // Not the server's count of clients: a removed member connects as one, when it looks for a leader.
+        let look = |(at, host): (usize, &Host<M>)| {
+            let server = lock(&host.server);
+            server.as_ref().map(|server| (server.stats().connections + self.shared.dials().count(at), server.live_tasks()))
+        };
+        let timeout_ns = self.hosts.iter().map(|host| host.config.raft.timing.election_timeout_max_ns).max().unwrap_or(0);
+        let wait = |span_ns| self.runtime.block_on(async move { madsim::time::sleep(Duration::from_nanos(span_ns)).await });
+        // Nodes that have just restarted are still being dialled.
+        wait(timeout_ns.saturating_mul(3).saturating_add(gateway::REDIAL_MAX_NS));
+        let before: Vec<_> = self.hosts.iter().enumerate().map(look).collect();
+        wait(timeout_ns.saturating_mul(3).max(SESSION_IDLE_NS + SESSION_IDLE_NS / 4));
+        self.hosts.iter().enumerate().zip(before).find_map(|((at, host), before)| {
+            let (connections, tasks) = look((at, host))?;
+            audit::rest(host.id, connections - before?.0, tasks, self.hosts.len())
+        })
     }
 
     /// Counts the weather that streams cannot express.
@@ -292,12 +317,19 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
         self.driver = Some(limits);
     }
 
+    fn came_to_rest(&mut self) {
+        self.is_at_rest = true;
+    }
+
     fn violation(&mut self) -> Option<Box<Violation>> {
         self.violation.take()
     }
 
     fn final_violation(&mut self) -> Option<Box<Violation>> {
         self.await_answers();
+        if self.is_at_rest && self.violation.is_none() {
+            self.violation = self.audit_rest();
+        }
         for at in 0..self.hosts.len() {
             self.audit_counters(at);
             drop(lock(&self.hosts[at].server).take());

@@ -41,6 +41,11 @@ impl Orders {
         }
     }
 
+    /// Returns whether the disk has an operation under way.
+    pub(super) fn has_begun(&self) -> bool {
+        !self.begun.is_empty()
+    }
+
     /// The disk has carried out the next operation.
     pub(super) fn end(&mut self, result: &DiskResult) {
         self.done.extend(self.begun.pop_front().map(|(op, what)| (op, what, result.clone())));

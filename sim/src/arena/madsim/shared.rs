@@ -66,6 +66,10 @@ pub(super) struct Machine {
     pub(super) entropy_draws: u64,
     /// Pieces of bytes that were changed on their way to this boot.
     pub(super) garbled: u64,
+    /// True while the state machine works beside its node.
+    pub(super) applies: bool,
+    /// True if its streams take only parts of some writes.
+    pub(super) has_short_writes: bool,
 }
 
 impl Machine {
@@ -79,7 +83,14 @@ impl Machine {
             entropy_key: 0,
             entropy_draws: 0,
             garbled: 0,
+            applies: false,
+            has_short_writes: false,
         }
+    }
+
+    /// The part of the machine that works for the node now, if any.
+    pub(super) fn busy(&self) -> Option<&'static str> {
+        if self.applies { Some("state machine") } else { self.orders.has_begun().then_some("disk") }
     }
 }
 

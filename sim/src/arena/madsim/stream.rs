@@ -1,4 +1,4 @@
-//! A TCP connection of madsim with realistic faults: resets, short reads and extra latency.
+//! A TCP connection of madsim with realistic faults: resets, short reads and writes, and extra latency.
 //!
 //! Madsim's streams deliver each flush in one piece, break only when a process ends, and have one latency for all links.
 //! Real streams split frames anywhere, are reset, and differ in latency. Rarely they change bytes. This type draws such
@@ -27,6 +27,12 @@ const SHORT_READ_PPM: u32 = 150_000;
 /// The longest of these parts.
 const SHORT_READ_BYTES_MAX: u64 = 64;
 
+/// Writes per million that find room for only a part of their bytes, on a machine that has such writes.
+const SHORT_WRITE_PPM: u32 = 20_000;
+
+/// The longest time until there is room again.
+const FULL_NS_MAX: u64 = 10_000_000;
+
 /// The number of bytes that are read at once from madsim's stream if they must be kept.
 const READ_BYTES: usize = 64 << 10;
 
@@ -39,6 +45,7 @@ enum Field {
     Latency = 3,
     Garbled = 4,
     GarbledBit = 5,
+    Write = 6,
 }
 
 /// One end of a connection as the arena sees it.
@@ -96,14 +103,32 @@ pub(super) struct Stream {
     rest: Bytes,
     /// The sleep until `rest` may be read.
     late: Option<Sleep>,
+    /// The number of writes, if some of them are short.
+    writes: Option<u64>,
+    /// The sleep until the stream takes more, after a short write.
+    full: Option<Sleep>,
 }
 
 impl Stream {
     pub(super) fn new(inner: TcpStream, shared: Arc<Shared>, here: usize, there: usize, key: u64) -> Self {
         let end = Arc::new(End::new(shared.local_now(here)));
         shared.add_end(here, there, &end);
-        let mut stream =
-            Self { inner, end, watching: None, shared, here, there, key, reads: 0, len_max: 0, rest: Bytes::new(), late: None };
+        let writes = shared.machine(here).has_short_writes.then_some(0);
+        let mut stream = Self {
+            inner,
+            end,
+            watching: None,
+            shared,
+            here,
+            there,
+            key,
+            reads: 0,
+            len_max: 0,
+            rest: Bytes::new(),
+            late: None,
+            writes,
+            full: None,
+        };
         stream.len_max = stream.draw_len_max();
         stream
     }
@@ -132,6 +157,18 @@ impl Stream {
         } else {
             usize::MAX
         }
+    }
+
+    /// Draws how many bytes a write takes. After a short one, the stream is full for a while.
+    fn draw_write(&mut self, len: usize) -> usize {
+        let Some(writes) = self.writes.filter(|_| len > 1) else { return len };
+        self.writes = Some(writes + 1);
+        let draw = |part| mix(self.key, writes, part, 0, Field::Write as u64);
+        if !chance_ppm(draw(0), SHORT_WRITE_PPM) {
+            return len;
+        }
+        self.full = Some(self.shared.sleep_until(self.shared.now_ns() + between(draw(1), 1, FULL_NS_MAX)));
+        usize::try_from(between(draw(2), 1, len as u64 - 1)).unwrap_or(len)
     }
 
     fn poll_read_now(&mut self, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
@@ -201,7 +238,12 @@ impl AsyncRead for Stream {
 impl AsyncWrite for Stream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         self.end.check()?;
-        Pin::new(&mut self.inner).poll_write(cx, bytes)
+        if let Some(full) = &mut self.full {
+            std::task::ready!(Pin::new(full).poll(cx));
+            self.full = None;
+        }
+        let len = self.draw_write(bytes.len());
+        Pin::new(&mut self.inner).poll_write(cx, &bytes[..len])
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {

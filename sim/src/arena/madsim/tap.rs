@@ -9,9 +9,9 @@ use squall_raft::process::{Effect, Input};
 use squall_raft::server::tap::Tap;
 use squall_raft::types::{LocalTime, NodeId};
 
-use super::audit;
 use super::journal::Entry;
 use super::shared::Shared;
+use super::{audit, wire};
 
 /// Observes one boot of a node.
 pub(super) struct Scribe {
@@ -65,7 +65,7 @@ impl<M: StateMachine> Tap<M> for Scribe {
             }
             Effect::Observe(observation) => self.write(Entry::Observed { node, observation: *observation }),
             Effect::Halt { reason } => self.write(Entry::Halted { node, reason }),
-            Effect::Reply { .. } => {}
+            Effect::Reply { reply, .. } => self.shared.judge(wire::reply(reply)),
         }
     }
 

@@ -17,6 +17,7 @@ use self::explore::Explorer;
 use self::state::{HuntState, StateFile};
 use super::campaign::Scenarios;
 use super::{Refused, run};
+use crate::arena::ArenaKind;
 use crate::arena::kind::Arenas;
 use crate::campaign::exploration::{Exploration, Explored};
 use crate::entropy::v1::Fold;
@@ -27,7 +28,7 @@ pub(super) fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
     if !arguments.merge.is_empty() {
         return merge::merge(arguments);
     }
-    let (scenarios, explored) = load(&arguments.scenarios)?;
+    let (scenarios, explored) = load(arguments)?;
     let state = match arguments.state.as_deref().filter(|path| path.exists()) {
         Some(path) => resumed(path, arguments, explored)?,
         None => {
@@ -48,12 +49,15 @@ pub(super) fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
 }
 
 /// Loads the scenarios, for running them and for deciding about them.
-fn load(arguments: &[String]) -> Result<(Scenarios, Vec<Explored>), Refused> {
+fn load(arguments: &Hunt) -> Result<(Scenarios, Vec<Explored>), Refused> {
     let (mut scenarios, mut explored) = (Scenarios { named: Vec::new(), arguments: Vec::new() }, Vec::new());
-    for (named, source) in run::load(arguments)? {
+    for (named, source) in run::load(&arguments.scenarios)? {
         let mut fold = Fold::new();
         fold.bytes(source.text.as_bytes());
-        explored.push(Explored::new(named.name.clone(), hex(fold.value()), named.scenario.swarm));
+        // Only the world can reach every mark.
+        let has_world = arguments.arena.is_none_or(|arena| arena == ArenaKind::World);
+        let sought = if has_world { named.scenario.sometimes.clone() } else { Vec::new() };
+        explored.push(Explored { sought, ..Explored::new(named.name.clone(), hex(fold.value()), named.scenario.swarm) });
         scenarios.arguments.push(run::argument(&source));
         scenarios.named.push(named);
     }

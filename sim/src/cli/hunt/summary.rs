@@ -13,6 +13,7 @@ use crate::campaign::verdict::Verdict;
 use crate::cli::output::{PanicJson, Stopped};
 use crate::cli::shown;
 use crate::run::text::Seconds;
+use crate::scenario::Mark;
 
 /// The most causes in a line about progress.
 const CAUSES_MAX: usize = 3;
@@ -49,6 +50,9 @@ struct HuntedScenario {
     runs: u64,
     failed: u64,
     features: u64,
+    /// Marks of its `sometimes` that many runs have not reached.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    missing: Vec<Mark>,
 }
 
 #[derive(Debug, Serialize)]
@@ -107,7 +111,8 @@ impl HuntSummary {
     /// The worst verdict.
     pub fn verdict(&self) -> Verdict {
         // Without any run, nothing was tested.
-        let otherwise = if self.runs == 0 { Verdict::Vacuous } else { Verdict::Pass };
+        let is_vacuous = self.runs == 0 || self.results.iter().any(|result| !result.missing.is_empty());
+        let otherwise = if is_vacuous { Verdict::Vacuous } else { Verdict::Pass };
         self.causes.iter().map(|cause| cause.verdict).min().unwrap_or(otherwise)
     }
 
@@ -123,6 +128,9 @@ impl HuntSummary {
         }
         let _ = writeln!(out, "{:<width$}  {runs:>9}  {failed:>9}  {features:>9}", "all");
         let _ = writeln!(out, "{marks} marks were reached, in {} CPU", Seconds(*cpu_ns));
+        for (name, HuntedScenario { runs, missing, .. }) in names.iter().zip(&self.results) {
+            missing.iter().for_each(|mark| _ = writeln!(out, "{name}: found no {mark} in {runs} runs, expected it sometimes"));
+        }
         for HuntedCause { cause, runs, name, seed, message, replay, seed_file, .. } in self.causes.iter().rev() {
             let _ = writeln!(out, "\n{cause}\n  failed runs: {runs}");
             if let Some(file) = seed_file {
@@ -137,7 +145,13 @@ impl HuntSummary {
 impl HuntedScenario {
     fn new(scenario: &Explored) -> Self {
         let (runs, findings) = (scenario.runs_ended(), &scenario.findings);
-        Self { name: scenario.name.clone(), runs, failed: findings.failed(), features: findings.count() }
+        Self {
+            name: scenario.name.clone(),
+            runs,
+            failed: findings.failed(),
+            features: findings.count(),
+            missing: scenario.missing(),
+        }
     }
 }
 

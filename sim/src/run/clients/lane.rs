@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use squall_checkers::history::{Operation, Outcome};
+use squall_raft::applier::command::Command;
 use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::types::{LogIndex, NodeId, SessionId};
 
@@ -46,6 +47,8 @@ pub(super) struct Shared {
     next: usize,
     session: Option<SessionId>,
     sequence: u64,
+    /// The beginning of the last command of the session that got its answer.
+    used_ns: u64,
     /// The commands in flight, by session and sequence number.
     commands: Vec<(SessionId, u64)>,
     believed_leader: NodeId,
@@ -122,6 +125,7 @@ impl Shared {
             next: 0,
             session: None,
             sequence: 0,
+            used_ns: 0,
             commands: Vec::new(),
             believed_leader,
             reminder_ns: None,
@@ -146,6 +150,37 @@ impl Shared {
         let in_flight = self.commands.iter().filter(|(of, _)| *of == session);
         let first_outstanding = in_flight.map(|(_, sequence)| *sequence).min().unwrap_or(self.sequence);
         Request::Command { session, sequence: self.sequence, first_outstanding, command }
+    }
+
+    /// Judges the reason for a command's outcome. A history is linearizable even if all commands are turned away.
+    #[inline]
+    fn judge_answer<S: Subject>(
+        &mut self,
+        (request, invoked_at_ns): (&Request, u64),
+        reply: &Reply,
+        context: &mut ClientContext<'_, S>,
+    ) {
+        let Request::Command { session, sequence, first_outstanding, ref command } = *request else { return };
+        let (limits, is_present) = (&self.plan.engine.limits, self.session == Some(session));
+        let bytes = || Command::Session { session, sequence, first_outstanding, command }.encode().len() as u64;
+        let found = match reply {
+            Reply::Applied { .. } if command.len() as u64 > limits.command_bytes_max => "applied, though it is too long",
+            Reply::Applied { .. } if is_present => {
+                self.used_ns = invoked_at_ns;
+                return;
+            }
+            Reply::SessionExpired if is_present => {
+                return context.wishes.push(ClientAction::LostSession { unused_ns: context.now_ns - self.used_ns });
+            }
+            Reply::Forgotten if is_present && self.sequence.saturating_sub(sequence) < limits.session_answers_max => {
+                "forgotten, though its session has room for the answer"
+            }
+            Reply::Refused(Refused::TooLarge) if bytes() <= limits.command_bytes_max => "refused as too long, though it is not",
+            _ => return,
+        };
+        context
+            .wishes
+            .push(ClientAction::Accuse { found: format!("found command {sequence} of client {} {found}", self.mine().id) });
     }
 
     fn next_node(&self, nodes: &[NodeId]) -> NodeId {
@@ -220,6 +255,9 @@ impl<S: Subject> Lane<S> {
             return; // The answer belongs to an operation that is over.
         };
         let is_latest = handle == self.handle && !attempts.pausing;
+        if let State::Asking(asking) = &self.state {
+            shared.judge_answer((&asking.request, asking.invoked_at_ns), &reply, context);
+        }
         match reply {
             Reply::Refused(_) if shared.of_cluster => self.finish(Outcome::Fail, shared, context),
             Reply::Unknown if shared.of_cluster => self.finish(Outcome::Unknown, shared, context),

@@ -92,6 +92,11 @@ pub enum ClientAction {
         /// The answer and its request.
         found: String,
     },
+    /// Judge the answer that the client's session is closed.
+    LostSession {
+        /// The longest time for which it can have been unused.
+        unused_ns: u64,
+    },
     /// Send a late duplicate of a request whose operation is over.
     SendLate {
         /// The virtual time.

@@ -91,6 +91,7 @@ impl Judge {
         let is_meant = self.lives.get(super::position(node)).is_none_or(|life| message.envelope.to.incarnation >= *life);
         if let Some(view) = self.cluster.get(node).filter(|view| view.running && is_meant) {
             self.stability.took(at_ns, node, view.term, from, message);
+            self.elections.took(at_ns, node, view.term, from, message);
             self.pipelines.took(node, from, message);
             if view.role != RoleKind::Leader && self.violation.is_none() {
                 self.violation = self.obligations.follows(node);

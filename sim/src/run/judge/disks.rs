@@ -35,6 +35,8 @@ struct Notes {
     wrote_astray: bool,
     /// The media lack promised data.
     broken: bool,
+    /// They did so at any time.
+    was_broken: bool,
 }
 
 impl Disks {
@@ -62,6 +64,7 @@ impl Disks {
     fn look(&mut self, node: u64, disk: &Disk) {
         if let Some(notes) = self.of(node) {
             notes.broken = !disk.is_intact();
+            notes.was_broken |= notes.broken;
         }
     }
 
@@ -152,6 +155,12 @@ impl Disks {
     pub fn went_wrong(&self, node: u64) -> bool {
         let notes = self.nodes.get(super::position(node)).copied().unwrap_or_default();
         notes.failed || notes.no_room || notes.strange
+    }
+
+    /// Returns whether the node has no reason to doubt its disk.
+    pub fn is_sound(&self, node: u64) -> bool {
+        let notes = self.nodes.get(super::position(node)).copied().unwrap_or_default();
+        !self.went_wrong(node) && !notes.wrote_astray && !notes.was_broken
     }
 
     /// Records that a node gave up. Returns the facts that may justify it.

@@ -6,7 +6,9 @@
 mod changes;
 mod claims;
 pub mod cluster;
+mod compaction;
 pub(in crate::run) mod disks;
+mod elections;
 pub(in crate::run) mod marks;
 pub(in crate::run) mod obligations;
 mod operators;
@@ -26,7 +28,7 @@ use squall_raft::membership::Configuration;
 use squall_raft::message::{Body, Message, Promise};
 use squall_raft::node::Node;
 use squall_raft::node::request::{Reply, Request};
-use squall_raft::observation::RoleKind;
+use squall_raft::observation::{Observation, RoleKind};
 use squall_raft::process::{DiskOp, FileName};
 use squall_raft::store::format::SegmentId;
 use squall_raft::store::snapshot::SnapshotHeader;
@@ -39,7 +41,9 @@ use crate::plan::Plan;
 use crate::run::judge::changes::Changes;
 use crate::run::judge::claims::Taken;
 use crate::run::judge::cluster::Cluster;
+use crate::run::judge::compaction::Compaction;
 use crate::run::judge::disks::Disks;
+use crate::run::judge::elections::Elections;
 use crate::run::judge::marks::{End, Marks};
 use crate::run::judge::obligations::Obligations;
 use crate::run::judge::operators::Operators;
@@ -81,6 +85,8 @@ pub struct Judge {
     has_regrouped: bool,
     /// Snapshots since the last step, if the members have ever changed: the node, and the last entry.
     pub(in crate::run) saved: Vec<(u64, LogId)>,
+    /// Rare events since the last step, with their nodes and times.
+    pub(in crate::run) to_audit: Vec<(u64, u64, Observation)>,
     watch: Watch,
     checker: RaftChecker,
     taken: Option<Taken>,
@@ -88,7 +94,9 @@ pub struct Judge {
     pipelines: Pipelines,
     reads: Reads,
     stability: Stability,
+    elections: Elections,
     changes: Changes,
+    compaction: Compaction,
     shadows: Vec<ShadowLog>,
     boots: Vec<u64>,
     /// The fastest clock so far, and the jumps of all clocks together.
@@ -118,6 +126,7 @@ impl Judge {
             regrouped: Vec::new(),
             has_regrouped: false,
             saved: Vec::new(),
+            to_audit: Vec::new(),
             watch,
             checker: if watch.disks { RaftChecker::new(&nodes) } else { RaftChecker::new(&nodes).without_disks() },
             taken: None,
@@ -125,7 +134,9 @@ impl Judge {
             pipelines: Pipelines::new(plan),
             reads: Reads::default(),
             stability: Stability::new(plan),
+            elections: Elections::new(plan),
             changes: Changes::new(plan.nodes),
+            compaction: Compaction::new(plan),
             shadows: nodes.iter().map(|node| ShadowLog::new(*node)).collect(),
             boots: vec![0; nodes.len()],
             clocks: (RATE_PPM_TRUE, 0),
@@ -176,6 +187,17 @@ impl Judge {
         }
     }
 
+    /// The highest acknowledgement that the leader of a term has taken from a follower.
+    pub(in crate::run) fn acknowledged(&self, leader: u64, follower: u64, term: u64) -> u64 {
+        self.pipelines.acknowledged(leader, follower, term)
+    }
+
+    /// Forgets the times of a node that was paused, or whose clock has jumped.
+    fn lost_track(&mut self, at_ns: u64, node: u64) {
+        self.stability.lost_track(node);
+        self.elections.lost_track(at_ns, node);
+    }
+
     /// Returns whether the members have ever changed.
     pub(in crate::run) const fn has_regrouped(&self) -> bool {
         self.has_regrouped
@@ -206,6 +228,7 @@ impl Judge {
     fn begin_anew(&mut self, node: u64) {
         self.disks.replaced(node);
         self.checker.begin_anew(node);
+        self.reads.begin_anew(node);
         if let Some(shadow) = self.shadows.get_mut(position(node)) {
             *shadow = ShadowLog::new(node);
         }
@@ -250,6 +273,7 @@ impl Judge {
         }
         self.claimed(at_ns, number, claims::of_message(node, message));
         let broken = self.stability.sent(at_ns, node, message).or_else(|| self.pipelines.sent(node, message));
+        let broken = broken.or_else(|| self.elections.sent(at_ns, node, message)).or_else(|| self.reads.sent(node, message));
         if let Some(broken) = broken.or_else(|| self.operators.sent(at_ns, node, message)) {
             self.violation.get_or_insert(broken);
         }
@@ -271,6 +295,14 @@ impl Judge {
                 *violation = Some(found);
             }
         });
+    }
+
+    /// Judges a node that halts after a disk error. A leader steps down first, which answers its clients.
+    fn halts(&mut self, node: u64) {
+        if self.disks.went_wrong(node) && self.cluster.leaders().any(|leader| leader == node) {
+            let found = format!("node {node} halts after a disk error, and has not given up its leadership");
+            self.violation.get_or_insert_with(|| Violation::new(Property::Liveness, found));
+        }
     }
 
     /// Handles the end of a process. `how` is `None` if the process ended itself.
@@ -344,6 +376,7 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
                 self.ended(at_ns, number, node.0, Some(End::LostPower { bytes: loss.lost_bytes }));
             }
             WorldEvent::Halted { node, reason, disk, .. } => {
+                self.checked(|judge| judge.halts(node.0));
                 let gave_up = self.disks.halted(node.0, at_ns, reason, disk, &mut self.marks);
                 self.halted.push(gave_up);
                 self.ended(at_ns, number, node.0, None);
@@ -367,18 +400,18 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
                     judge.marks.resumed(node.0, at_ns);
                     judge.obligations.resumed(node.0, at_ns);
                     judge.operators.lost_track(node.0);
-                    judge.stability.lost_track(node.0);
+                    judge.lost_track(at_ns, node.0);
                 });
                 self.cluster.set_paused(node.0, false);
             }
             WorldEvent::ClockShifted { node, by_ns } => {
                 self.clocks.1 = self.clocks.1.saturating_add(by_ns);
-                self.stability.lost_track(node.0);
+                self.lost_track(at_ns, node.0);
             }
             WorldEvent::ClockRateSet { node, rate_ppm } => {
                 self.clocks.0 = self.clocks.0.max(rate_ppm);
                 if rate_ppm == 0 {
-                    self.stability.lost_track(node.0);
+                    self.lost_track(at_ns, node.0);
                 }
             }
             // These events change the conditions of a run. Only their effects are judged.
@@ -462,7 +495,6 @@ fn position(node: u64) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use squall_raft::observation::Observation;
     use squall_raft::types::LogIndex;
 
     use super::*;
@@ -486,6 +518,18 @@ mod tests {
             judge.observed(9, 2, 2, &found);
             assert_eq!(judge.violation().map(|violation| violation.property), Some(Property::Recoverability));
         }
+    }
+
+    #[test]
+    fn a_leader_steps_down_before_a_disk_error_halts_it() {
+        let mut judge = judge();
+        judge.cluster.came_up(1, 4);
+        judge.disks.touched(1, DiskAnomaly::NoRoom, false, &mut judge.marks);
+        judge.halts(1);
+        assert_eq!(judge.violation(), None);
+        judge.cluster.set_role(1, RoleKind::Leader);
+        judge.halts(1);
+        assert_eq!(judge.violation().map(|violation| violation.property), Some(Property::Liveness));
     }
 
     /// Otherwise a leader would be blamed for a removal that was taken back.

@@ -65,6 +65,9 @@ impl Operators {
                     return Some(Violation::new(Property::Recoverability, found));
                 }
             },
+            Reply::HandedOver { to } if to.0 == node => {
+                return Some(Violation::new(Property::Liveness, format!("node {node} says that it has handed over to itself")));
+            }
             Reply::HandedOver { .. } | Reply::NotHandedOver(_) | Reply::Unknown => self.forget_handover(node),
             Reply::Refused(_) => {
                 self.forget_handover(node);

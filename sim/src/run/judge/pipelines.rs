@@ -25,6 +25,8 @@ struct Pipeline {
     /// The leader's term, the follower's incarnation and the number of the replication session.
     session: (u64, u32, u32),
     streams: bool,
+    /// The latest term with an acknowledgement, and the highest index in it.
+    acknowledged: (u64, u64),
     /// The last index and the payload bytes of each append, oldest first.
     under_way: VecDeque<(u64, u64)>,
 }
@@ -55,7 +57,8 @@ impl Pipelines {
         let (appends_max, bytes_max) = (self.appends_max, self.bytes_max);
         let pipeline = self.between(node, to)?;
         if pipeline.session != session {
-            *pipeline = Pipeline { session, ..Pipeline::default() };
+            (pipeline.session, pipeline.streams) = (session, false);
+            pipeline.under_way.clear();
         }
         let end = entries.last()?.id.index.0;
         let (appends, bytes) = (pipeline.under_way.len() as u64, pipeline.under_way.iter().map(|(_, bytes)| bytes).sum::<u64>());
@@ -69,12 +72,22 @@ impl Pipelines {
         })
     }
 
+    /// The highest acknowledgement that the leader of a term has taken from a follower.
+    pub fn acknowledged(&self, leader: u64, follower: u64, term: u64) -> u64 {
+        let pipeline = self.all.get(super::position(leader)).and_then(|row| row.get(super::position(follower)));
+        pipeline.map(|pipeline| pipeline.acknowledged).filter(|(of, _)| *of == term).map_or(0, |(_, index)| index)
+    }
+
     /// Notes an answer that a leader takes.
     #[inline]
     pub fn took(&mut self, node: u64, from: u64, message: &Message) {
         let (Body::Appended { matched } | Body::HeartbeatAck { matched, .. }) = message.body else { return };
         let (term, session) = (message.envelope.term.0, message.envelope.session);
-        let Some(pipeline) = self.between(node, from).filter(|pipeline| pipeline.session.0 == term) else { return };
+        let Some(pipeline) = self.between(node, from) else { return };
+        pipeline.acknowledged = pipeline.acknowledged.max((term, matched.0));
+        if pipeline.session.0 != term {
+            return;
+        }
         while pipeline.under_way.pop_front_if(|(end, _)| *end <= matched.0).is_some() {}
         let answers = matches!(message.body, Body::Appended { .. }) && pipeline.session.2 == session;
         if !pipeline.streams && answers && pipeline.under_way.is_empty() {

@@ -1,8 +1,16 @@
 //! Reads that nodes have taken and not answered, with the last entry that each answer must reflect.
 //!
+//! A follower's questions for a read index need new numbers.
+//!
 //! A linearizable read reflects everything that was committed anywhere when its leader took it. A leader that confirms its
 //! leadership afterwards has all of that: a later leader would have needed a quorum before. The checks read events, so they
 //! find nothing in an arena that does not report requests. Not here: the clients' history (`squall_checkers::linearizability`).
+
+use std::collections::BTreeMap;
+
+use squall_checkers::violation::{Property, Violation};
+use squall_raft::message::{Body, Message};
+use squall_raft::types::BootNumber;
 
 use crate::world::{ClientId, RequestHandle};
 
@@ -10,6 +18,8 @@ use crate::world::{ClientId, RequestHandle};
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reads {
     open: Vec<OpenRead>,
+    /// For each node, the boot and the number of its last question for a read index.
+    questions: BTreeMap<u64, (BootNumber, u64)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -36,6 +46,22 @@ impl Reads {
     /// Removes a request that was answered. Returns the entry that the answer must reflect, or 0.
     pub fn answered(&mut self, node: u64, client: ClientId, handle: RequestHandle) -> u64 {
         self.position(node, client, handle).map_or(0, |position| self.open.swap_remove(position).due)
+    }
+
+    /// Judges a follower's question. Its number must be new, or a late answer to an earlier boot could serve it.
+    #[inline]
+    pub fn sent(&mut self, node: u64, message: &Message) -> Option<Box<Violation>> {
+        let Body::RequestReadIndex { number } = message.body else { return None };
+        let (boot, before) = self.questions.insert(node, (message.envelope.boot, number))?;
+        (number < before || number == before && boot != message.envelope.boot).then(|| {
+            let found = format!("node {node} asks for a read index under number {number}, and has used number {before} before");
+            Violation::new(Property::Linearizability, found)
+        })
+    }
+
+    /// Forgets a node whose disk was replaced. It hears no answers to its earlier incarnation.
+    pub fn begin_anew(&mut self, node: u64) {
+        self.questions.remove(&node);
     }
 
     /// Removes the reads of a process that ended.

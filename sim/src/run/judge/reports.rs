@@ -18,7 +18,13 @@ impl Judge {
             self.checked(|judge| {
                 let unstable = judge.stability.observed(at_ns, node, observation);
                 let changed = judge.changes.observed(node, observation);
-                judge.violation = judge.violation.take().or(unstable).or(changed);
+                let early = judge.elections.observed(at_ns, node, observation);
+                if let Some(broken) = unstable.or(changed).or(early) {
+                    judge.violation.get_or_insert(broken);
+                }
+                if is_rare(observation) {
+                    judge.to_audit.push((node, at_ns, *observation));
+                }
             });
         }
         match *observation {
@@ -30,7 +36,10 @@ impl Judge {
                 });
                 self.recovered.push(node);
                 if self.boots.get(position(node)).is_some_and(|boot| *boot > 1) {
-                    self.checked(|judge| judge.stability.restarted(at_ns, node));
+                    self.checked(|judge| {
+                        judge.stability.restarted(at_ns, node);
+                        judge.elections.restarted(at_ns, node);
+                    });
                 }
                 self.cluster.came_up(node, term.0);
                 self.happened(Event::Recovered, node);
@@ -112,6 +121,7 @@ impl Judge {
                 self.regrouped.push(node);
                 self.checker.doubt_voters(node);
                 self.marked(if is_joint { Mark::TwoSetsOfVoters } else { Mark::MembersChanged });
+                self.happened(Event::MembersChanged, node);
             }
             Observation::ReadByLease { .. } => {
                 self.marked(Mark::ReadByLease);
@@ -121,17 +131,22 @@ impl Judge {
             Observation::TookOver { .. } => {
                 let from_witness = self.cluster.leader().is_some_and(|leader| self.operators.is_witness(leader));
                 self.marked(if from_witness { Mark::WitnessLed } else { Mark::LeadershipHandedOver });
+                self.happened(Event::TookOver, node);
             }
-            Observation::Mended { .. } => self.marked(Mark::DamageMended),
+            Observation::Mended { .. } => {
+                self.marked(Mark::DamageMended);
+                self.happened(Event::Mended, node);
+            }
             Observation::Busy => self.marked(Mark::Busy),
             Observation::QuorumLost { .. } => self.marked(Mark::LeaderLostQuorum),
             Observation::LeaderDiskStalled { .. } => self.marked(Mark::LeaderDiskStalled),
             Observation::CampaignWithheld { .. } => self.marked(Mark::CampaignWithheld),
             Observation::CampaignOrdered { .. } => self.marked(Mark::OperatorCampaigned),
             Observation::SnapshotTaken { last } => {
-                if self.has_regrouped {
-                    self.checked(|judge| judge.saved.push((node, last)));
-                }
+                self.checked(|judge| {
+                    judge.saved.extend(judge.has_regrouped.then_some((node, last)));
+                    judge.compaction.taken(at_ns, node, last.index.0);
+                });
                 self.marked(Mark::SnapshotTaken);
                 self.happened(Event::SnapshotTaken, node);
             }
@@ -141,7 +156,10 @@ impl Judge {
                 let lost = judge.disks.gave_up(node, at_ns, "its state is lost");
                 judge.violation = judge.violation.take().or_else(|| lost.judge().err());
             }),
-            Observation::Purged { .. } => {
+            Observation::Purged { through } => {
+                if self.watch.checks && self.violation.is_none() && self.disks.is_sound(node) {
+                    self.violation = self.compaction.purged(at_ns, node, through.0);
+                }
                 self.marked(Mark::LogPurged);
                 self.happened(Event::Purge, node);
             }
@@ -191,6 +209,22 @@ impl Judge {
         self.doubtful.push((node, at_ns, promised));
         Seen::StartedDamaged { node, boot, term, vote, last_index }
     }
+}
+
+/// True for an event whose code seldom runs, and changes much.
+const fn is_rare(observation: &Observation) -> bool {
+    use Observation::{LogReplaced, MembersChanged, Mended, Recovered, RoleChanged, RotFound, SnapshotTaken, Truncated};
+    matches!(
+        observation,
+        LogReplaced { .. }
+            | MembersChanged { .. }
+            | Mended { .. }
+            | Recovered { .. }
+            | RoleChanged { .. }
+            | RotFound { .. }
+            | SnapshotTaken { .. }
+            | Truncated { .. }
+    )
 }
 
 const fn role_of(role: RoleKind) -> Role {

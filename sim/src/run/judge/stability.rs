@@ -243,11 +243,13 @@ impl Known {
     }
 }
 
-const fn shortest(span_ns: u64) -> u64 {
+/// The shortest true time that a span of a node's clock can take.
+pub(super) const fn shortest(span_ns: u64) -> u64 {
     span_ns / 5 * 4
 }
 
-const fn longest(span_ns: u64) -> u64 {
+/// The longest one.
+pub(super) const fn longest(span_ns: u64) -> u64 {
     span_ns.saturating_add(span_ns / 4)
 }
 

@@ -119,7 +119,12 @@ fn equal_ones<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>) -> Vec<No
         let in_core = run.core.contains(node) && members.contains(*node);
         *node == leader || in_core && run.faults.are_linked(leader.0, node.0)
     };
-    run.arena.node_ids().filter(|node| is_reached(node) && run.is_well(*node)).collect()
+    // A member with a damaged disk may halt. If it takes part, it must get from the others what it has lost.
+    let must_mend = |node: &NodeId| {
+        let takes_part = run.judge.cluster.get(node.0).is_some_and(|view| view.running) && !run.lost.contains_key(&node.0);
+        takes_part && members.contains(*node) && !run.faults.any_in_force()
+    };
+    run.arena.node_ids().filter(|node| is_reached(node) && run.is_well(*node) || must_mend(node)).collect()
 }
 
 /// A term and the leader that a quorum of its voters follows in it.

@@ -49,6 +49,11 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
                 self.ended = Some(Ending::Violated(Violation::new(Property::Liveness, message)));
             }
             (Phase::Draining { commit_index }, Some((leader, after_term))) if self.is_whole() => {
+                // The restarts below would correct what a node counts wrong.
+                if let Some(violation) = self.audited(false).filter(|_| self.options.checks) {
+                    self.ended = Some(Ending::Violated(violation));
+                    return;
+                }
                 self.phase = Phase::Silent { commit_index, after_term, asked: false };
                 (self.healed_at_ns, self.quiet_at_ns) = (self.arena.now(), self.arena.now());
                 // No scenario is about the events from here on.
@@ -81,6 +86,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 
     /// Ends the run, unless a node's counts are wrong.
     fn end_audited(&mut self, is_idle: bool) {
+        if is_idle {
+            self.arena.came_to_rest();
+        }
         let violation = self.audited(is_idle).filter(|_| self.options.checks);
         self.ended = Some(violation.map_or(Ending::Settled, Ending::Violated));
     }

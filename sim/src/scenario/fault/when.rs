@@ -8,6 +8,7 @@ use crate::scenario::range::{Range, given};
 
 /// An event that a trigger counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
 pub enum Event {
     /// The node's log grew by an entry that is not durable yet.
     Append,
@@ -39,11 +40,17 @@ pub enum Event {
     Purge,
     /// The node replaced its log by its leader's snapshot.
     LogReplaced,
+    /// The node appended an entry that names other members.
+    MembersChanged,
+    /// The node campaigns because its leader hands over.
+    TookOver,
+    /// The node wrote a damaged entry again.
+    Mended,
 }
 
 impl Event {
     /// Every event.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 18] = [
         Self::Append,
         Self::Commit,
         Self::Apply,
@@ -59,6 +66,9 @@ impl Event {
         Self::SnapshotTaken,
         Self::Purge,
         Self::LogReplaced,
+        Self::MembersChanged,
+        Self::TookOver,
+        Self::Mended,
     ];
 }
 

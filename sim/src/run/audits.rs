@@ -1,0 +1,128 @@
+//! Looks into nodes while a run goes on. A restart or the next heartbeat repairs most wrong counts before the run ends.
+//!
+//! Nodes take turns. A node is also audited right after a rare event, such as a truncation.
+//! Not here: the invariants of a single node ([`Node::audit`]), and those of an idle cluster (`phases::silence`).
+
+use squall_checkers::violation::{Property, Violation};
+use squall_raft::core::Core;
+use squall_raft::core::role::Role;
+use squall_raft::node::Node;
+use squall_raft::observation::Observation;
+use squall_raft::process::FileName;
+use squall_raft::store::names::Owner;
+use squall_raft::store::snapshot::file_name;
+use squall_raft::types::{LogIndex, NodeId};
+
+use super::Run;
+use super::clients::subject::Subject;
+use crate::arena::Arena;
+use crate::disk::Disk;
+
+/// The fewest events between two turns.
+const EVENTS_MIN: u64 = 256;
+
+/// Further events for each entry in the log, so that audits take the same share of a run with a long log.
+const EVENTS_PER_ENTRY: u64 = 8;
+
+/// The next turn.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Turn {
+    number: u64,
+    /// The number of events after which it is due.
+    pub due: u64,
+}
+
+impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+    /// Audits the nodes that are due.
+    #[cold]
+    pub(super) fn audit_nodes(&mut self) {
+        let mut nodes = Vec::new();
+        for (node, at_ns, observation) in std::mem::take(&mut self.judge.to_audit) {
+            nodes.push(node);
+            // In some arenas a step has many inputs, and the node has moved on.
+            if at_ns == self.arena.now() {
+                self.audit_moment(NodeId(node), observation);
+            }
+        }
+        if self.arena.events() >= self.audit_turn.due {
+            nodes.push(self.take_audit_turn());
+        }
+        nodes.dedup();
+        for node in nodes.into_iter().map(NodeId) {
+            let audit = |process: &Node<S::Machine>| {
+                process.audit()?;
+                process.core().map_or(Ok(()), |core| self.audit_matched(node, core))
+            };
+            if let Some(Err(error)) = self.arena.with_process(node, audit) {
+                self.found_in(node, &error);
+            }
+        }
+    }
+
+    /// Judges what must hold at the instant of an event.
+    fn audit_moment(&mut self, node: NodeId, observation: Observation) {
+        if let Observation::Recovered { .. } = observation {
+            self.audit_synced(node, |file| matches!(Owner::of(file), Owner::Segment(_) | Owner::Snapshot(_)));
+        }
+        if let Observation::SnapshotTaken { last } | Observation::LogReplaced { last, .. } = observation {
+            let snapshot = file_name(last);
+            self.audit_synced(node, |file| *file == snapshot);
+        }
+        if let Observation::SnapshotTaken { last } = observation {
+            self.audit_purge(node, last.index);
+        }
+    }
+
+    /// Judges files on which a node begins to rely. A power loss seldom comes at the moment that shows a missing sync.
+    fn audit_synced(&mut self, node: NodeId, is_meant: impl Fn(&FileName) -> bool) {
+        let unsynced = |disk: &Disk| disk.names().find(|file| is_meant(file) && !disk.is_synced(file)).cloned();
+        if let Some(file) = self.arena.with_disk(node, unsynced).flatten().filter(|_| self.judge.disks.is_sound(node.0)) {
+            let found = format!("node {node} relies on {}, and has not synced the file or its name", file.0);
+            self.judge.violation.get_or_insert_with(|| Violation::new(Property::AcknowledgedDurable, found));
+        }
+    }
+
+    fn found_in(&mut self, node: NodeId, error: &str) {
+        self.judge.violation.get_or_insert_with(|| Violation::new(Property::Bounded, format!("node {node}: {error}")));
+    }
+
+    /// The node whose turn it is. The leader has every other one.
+    fn take_audit_turn(&mut self) -> u64 {
+        let number = self.audit_turn.number + 1;
+        let node = self.judge.cluster.leader().filter(|_| number.is_multiple_of(2)).unwrap_or(1 + number / 2 % self.plan.nodes);
+        let entries =
+            |process: &Node<S::Machine>| process.core().map(|core| core.log().last().index.0 - core.log().head().index.0);
+        let entries = self.arena.with_process(NodeId(node), entries).flatten().unwrap_or(0);
+        self.audit_turn = Turn { number, due: self.arena.events() + EVENTS_MIN + EVENTS_PER_ENTRY * entries };
+        node
+    }
+
+    /// Compares a leader's records with the acknowledgements that it got. Records begin anew when the members change.
+    fn audit_matched(&self, node: NodeId, core: &Core) -> Result<(), String> {
+        let Role::Leader(leader) = core.role() else { return Ok(()) };
+        for (follower, progress) in leader.followers.iter().filter(|_| !self.judge.has_regrouped()) {
+            let (found, expected) = (progress.matched.0, self.judge.acknowledged(node.0, follower.0, core.hard_state().term.0));
+            if found != expected {
+                return Err(format!("found node {follower} matched at {found}, and it has acknowledged index {expected}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Judges how much of its log a node keeps, at the instant when it has taken a snapshot up to `last`.
+    fn audit_purge(&mut self, node: NodeId, last: LogIndex) {
+        let (now, span_ns) = (self.arena.local_now(node).unwrap_or_default(), self.plan.engine.election_timeout.high.0);
+        let audit = |process: &Node<S::Machine>| {
+            let core = process.core().filter(|_| !process.knows_older_release())?;
+            let followers = if let Role::Leader(leader) = core.role() { &leader.followers[..] } else { &[] };
+            let heard = followers.iter().filter(|(_, progress)| progress.heard_at.is_within_ns(span_ns, now));
+            let needed = heard.filter_map(|(_, progress)| progress.snapshot()).map(|sent| sent.index.0);
+            let due = needed.fold(last.0.saturating_sub(self.plan.engine.trailing_entries), u64::min);
+            let (head, due) = (core.log().head().index.0, due.min(core.durable_log().index.0));
+            (head < due).then(|| format!("found the log purged up to index {head} beside a new snapshot, expected index {due}"))
+        };
+        if let Some(error) = self.arena.with_process(node, audit).flatten() {
+            self.found_in(node, &error);
+        }
+    }
+}

@@ -1,0 +1,262 @@
+//! The rules of elections and leases that only rare timings turn into harm. Each one is judged by itself:
+//!
+//! | step | condition |
+//! | --- | --- |
+//! | a node campaigns unasked | It has neither heard a leader nor voted for the shortest election timeout. |
+//! | a node raises its term, with pre-vote on | A majority has granted its pre-vote, or it was told to take over. |
+//! | a node takes over | It has heard no later heartbeat round than that of the order. |
+//! | a node grants a pre-vote, or a vote that is not handed over | It has not restarted for the shortest election timeout. |
+//! | a leader sends a heartbeat, with check-quorum on | It has heard from a majority within the longest election timeout. |
+//! | a leader reads by lease | It has told nobody to take over, and a majority has heard it within the shortest election timeout. |
+//!
+//! Majorities are judged until the members first change. Spans allow for clocks as in [`super::stability`].
+//! Not here: needless elections beside a leader that works (`stability`).
+
+use squall_checkers::violation::{Property, Violation};
+use squall_raft::message::{Body, Message};
+use squall_raft::observation::{Observation, RoleKind};
+
+use super::position;
+use super::stability::{longest, shortest};
+use crate::plan::Plan;
+
+/// The part of each node in elections.
+#[derive(Clone, Debug)]
+pub(super) struct Elections {
+    voters: Vec<Voter>,
+    /// The other nodes that a node needs for a majority; 0 once the members have changed.
+    needed: usize,
+    has_pre_vote: bool,
+    timeout_min_ns: u64,
+    /// The longest time for which a leader may go on without a majority.
+    alone_ns: u64,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Voter {
+    /// The time before which its election timeout cannot end.
+    waits_until_ns: u64,
+    /// The time before which it must grant nothing.
+    grants_from_ns: u64,
+    /// The nodes that granted its last pre-vote.
+    granted: Vec<u64>,
+    is_handed_over: bool,
+    /// The term and the round of the latest heartbeat, and of the last order to take over.
+    rounds: [(u64, u64); 2],
+    /// True if the last request for its vote came after a handover.
+    is_asked_by_successor: bool,
+    has_given_up_lease: bool,
+    /// The time of its election, or the last time at which its clock could not be followed.
+    since_ns: u64,
+    /// For each node, the time at which this one last took a message from it.
+    heard_ns: Vec<u64>,
+}
+
+impl Elections {
+    pub fn new(plan: &Plan) -> Self {
+        let (engine, nodes) = (&plan.engine, usize::try_from(plan.nodes).unwrap_or_default());
+        let alone_ns = longest(engine.election_timeout.high.0.saturating_add(engine.heartbeat.0.saturating_mul(3)));
+        Self {
+            voters: vec![Voter { heard_ns: vec![0; nodes], ..Voter::default() }; nodes],
+            needed: nodes / 2,
+            has_pre_vote: engine.pre_vote,
+            timeout_min_ns: engine.election_timeout.low.0,
+            alone_ns: if engine.check_quorum { alone_ns } else { u64::MAX },
+        }
+    }
+
+    /// Notes that a node takes part again. It may have forgotten a leader that relies on it.
+    pub fn restarted(&mut self, at_ns: u64, node: u64) {
+        let Some(voter) = self.voters.get_mut(position(node)) else { return };
+        let (heard_ns, grants_from_ns) = (std::mem::take(&mut voter.heard_ns), at_ns + shortest(self.timeout_min_ns));
+        *voter = Voter { grants_from_ns, heard_ns, ..Voter::default() };
+    }
+
+    /// Forgets all times of a node that was paused, or whose clock has jumped.
+    pub fn lost_track(&mut self, at_ns: u64, node: u64) {
+        let Some(voter) = self.voters.get_mut(position(node)) else { return };
+        (voter.waits_until_ns, voter.grants_from_ns, voter.since_ns) = (0, 0, at_ns);
+    }
+
+    /// Notes a message that a running node of the term `term` takes.
+    #[inline]
+    pub fn took(&mut self, at_ns: u64, node: u64, term: u64, from: u64, message: &Message) {
+        let Some(voter) = self.voters.get_mut(position(node)) else { return };
+        if let Some(heard_ns) = voter.heard_ns.get_mut(position(from)) {
+            *heard_ns = at_ns;
+        }
+        let round = (message.envelope.term.0, message.envelope.round);
+        match message.body {
+            _ if round.0 < term => {}
+            Body::Append { .. } | Body::Snapshot { .. } => voter.waits_until_ns = at_ns + shortest(self.timeout_min_ns),
+            Body::Heartbeat { .. } => {
+                voter.waits_until_ns = at_ns + shortest(self.timeout_min_ns);
+                voter.rounds[0] = voter.rounds[0].max(round);
+            }
+            Body::TakeOver {} => voter.rounds[1] = round,
+            Body::RequestVote { .. } => voter.is_asked_by_successor = false,
+            Body::RequestHandedVote { .. } => voter.is_asked_by_successor = true,
+            Body::PreVote { proposed, granted: true } if proposed.0 == term + 1 && !voter.granted.contains(&from) => {
+                voter.granted.push(from);
+            }
+            _ => {}
+        }
+    }
+
+    /// Judges a message that leaves a node.
+    #[inline]
+    pub fn sent(&mut self, at_ns: u64, node: u64, message: &Message) -> Option<Box<Violation>> {
+        let voter = self.voters.get_mut(position(node))?;
+        match message.body {
+            Body::TakeOver {} => voter.has_given_up_lease = true,
+            Body::PreVote { granted: true, .. } if at_ns < voter.grants_from_ns => {
+                return broken(Property::Liveness, node, "grants a pre-vote, and has just restarted");
+            }
+            Body::Heartbeat { .. } if at_ns.saturating_sub(voter.since_ns) > self.alone_ns => {
+                let heard = voter.heard_ns.iter().filter(|heard_ns| at_ns.saturating_sub(**heard_ns) <= self.alone_ns);
+                if heard.count() < self.needed {
+                    return broken(Property::Liveness, node, "leads on, and has heard no majority for an election timeout");
+                }
+            }
+            _ => {}
+        }
+        None
+    }
+
+    /// Judges what a node reports.
+    #[inline]
+    pub fn observed(&mut self, at_ns: u64, node: u64, observation: &Observation) -> Option<Box<Violation>> {
+        let voter = self.voters.get_mut(position(node))?;
+        match *observation {
+            Observation::MembersChanged { .. } => self.needed = 0,
+            Observation::CampaignOrdered { .. } => voter.waits_until_ns = 0,
+            Observation::TookOver { .. } if voter.rounds[1] < voter.rounds[0] => {
+                return broken(Property::Liveness, node, "takes over, and has heard a later round than that of the order");
+            }
+            Observation::TookOver { .. } => voter.is_handed_over = true,
+            Observation::Voted { .. }
+                if at_ns < voter.grants_from_ns && !voter.is_asked_by_successor && !voter.is_handed_over =>
+            {
+                return broken(Property::Liveness, node, "votes, and has just restarted");
+            }
+            Observation::Voted { .. } => {
+                (voter.waits_until_ns, voter.is_handed_over) = (at_ns + shortest(self.timeout_min_ns), false)
+            }
+            Observation::RoleChanged { role, .. } => return self.became(at_ns, node, role),
+            Observation::ReadByLease { .. } => return self.reads_by_lease(at_ns, node),
+            _ => {}
+        }
+        None
+    }
+
+    #[cold]
+    fn became(&mut self, at_ns: u64, node: u64, role: RoleKind) -> Option<Box<Violation>> {
+        let voter = self.voters.get_mut(position(node))?;
+        let granted = std::mem::take(&mut voter.granted).len();
+        (voter.since_ns, voter.has_given_up_lease, voter.rounds[0]) = (at_ns, false, (0, 0));
+        match role {
+            RoleKind::Candidate if voter.is_handed_over => None,
+            RoleKind::Candidate if self.has_pre_vote && granted < self.needed => {
+                broken(Property::Liveness, node, "raises its term, and no majority has granted its pre-vote")
+            }
+            RoleKind::PreCandidate | RoleKind::Candidate if at_ns < voter.waits_until_ns => {
+                broken(Property::Liveness, node, "campaigns before its election timeout can have passed")
+            }
+            RoleKind::Follower | RoleKind::PreCandidate | RoleKind::Candidate | RoleKind::Leader => None,
+        }
+    }
+
+    fn reads_by_lease(&self, at_ns: u64, node: u64) -> Option<Box<Violation>> {
+        let leader = self.voters.get(position(node))?;
+        let is_recent = |then_ns: &&u64| at_ns.saturating_sub(**then_ns) <= longest(self.timeout_min_ns);
+        let bound = self.voters.iter().filter_map(|voter| voter.heard_ns.get(position(node))).filter(is_recent);
+        if leader.has_given_up_lease {
+            broken(Property::Linearizability, node, "relies on its lease, and has told another node to take over")
+        } else if !is_recent(&&leader.since_ns) && bound.count() < self.needed {
+            broken(Property::Linearizability, node, "relies on its lease, and no majority has heard it for an election timeout")
+        } else {
+            None
+        }
+    }
+}
+
+#[cold]
+fn broken(property: Property, node: u64, what: &str) -> Option<Box<Violation>> {
+    Some(Violation::new(property, format!("node {node} {what}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_raft::message::Envelope;
+    use squall_raft::types::{LogId, LogIndex, NodeId, Term};
+
+    use super::*;
+    use crate::scenario::Scenario;
+
+    const MS: u64 = 1_000_000;
+    const TERM: Term = Term(4);
+    const HEARTBEAT: Body = Body::Heartbeat { commit: LogIndex(0) };
+
+    fn elections() -> Elections {
+        let text = r#"Scenario(nodes: 5, safety: "2s", clients: [Kv()], engine: (election_timeout: ("100ms", "200ms")))"#;
+        Elections::new(&Plan::draw("brief", &Scenario::parse("brief.ron", text).expect("a valid scenario"), 7))
+    }
+
+    fn message(round: u64, body: Body) -> Message {
+        Message { envelope: Envelope { round, term: TERM, ..Envelope::default() }, body }
+    }
+
+    const fn role(role: RoleKind) -> Observation {
+        Observation::RoleChanged { term: TERM, role }
+    }
+
+    /// Returns whether node 1 may report this.
+    fn allows(elections: &Elections, at_ms: u64, observation: Observation) -> bool {
+        elections.clone().observed(at_ms * MS, 1, &observation).is_none()
+    }
+
+    #[test]
+    fn a_campaign_needs_a_timeout_and_a_majority_of_pre_votes() {
+        let mut elections = elections();
+        elections.took(100 * MS, 1, 4, 2, &message(1, HEARTBEAT));
+        assert!(!allows(&elections, 179, role(RoleKind::PreCandidate)) && allows(&elections, 180, role(RoleKind::PreCandidate)));
+        for (from, granted) in [(2, true), (2, true), (3, false), (4, true)] {
+            assert!(!allows(&elections, 200, role(RoleKind::Candidate)));
+            elections.took(200 * MS, 1, 4, from, &message(0, Body::PreVote { proposed: Term(5), granted }));
+        }
+        assert!(allows(&elections, 200, role(RoleKind::Candidate)));
+    }
+
+    #[test]
+    fn only_a_recent_order_lets_a_node_take_over() {
+        let mut elections = elections();
+        elections.took(0, 1, 4, 2, &message(7, HEARTBEAT));
+        elections.took(0, 1, 4, 2, &message(6, Body::TakeOver {}));
+        assert!(!allows(&elections, 0, Observation::TookOver { term: TERM }));
+        elections.took(0, 1, 4, 2, &message(7, Body::TakeOver {}));
+        assert!(elections.observed(0, 1, &Observation::TookOver { term: TERM }).is_none());
+        assert!(allows(&elections, 0, role(RoleKind::Candidate)));
+    }
+
+    #[test]
+    fn a_restarted_node_votes_only_for_a_successor() {
+        let (mut elections, voted) = (elections(), Observation::Voted { term: TERM, candidate: NodeId(2) });
+        elections.restarted(100 * MS, 1);
+        assert!(!allows(&elections, 179, voted) && allows(&elections, 180, voted));
+        elections.took(110 * MS, 1, 4, 2, &message(0, Body::RequestHandedVote { last: LogId::default() }));
+        assert!(allows(&elections, 110, voted));
+    }
+
+    #[test]
+    fn a_leader_and_its_lease_need_a_majority() {
+        let (mut elections, read) = (elections(), Observation::ReadByLease { index: LogIndex(1) });
+        for follower in [2, 3] {
+            assert!(!allows(&elections, 900, read) && elections.sent(900 * MS, 1, &message(2, HEARTBEAT)).is_some());
+            elections.took(850 * MS, follower, 4, 1, &message(1, HEARTBEAT));
+            elections.took(860 * MS, 1, 4, follower, &message(1, Body::Appended { matched: LogIndex(1) }));
+        }
+        assert!(allows(&elections, 900, read) && elections.sent(900 * MS, 1, &message(2, HEARTBEAT)).is_none());
+        elections.sent(900 * MS, 1, &message(2, Body::TakeOver {}));
+        assert!(!allows(&elections, 900, read));
+    }
+}
