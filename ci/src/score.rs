@@ -1,12 +1,25 @@
-//! The mutation score as a table by file, from the reports of `cargo gamma`.
+//! The mutation score as a table by file, from a list and the reports of `cargo gamma`.
 //!
-//! The storm judges all mutants, and the engine's own tests judge those that survive it. A mutant that does not compile is none.
-//! Not here: making and judging mutants (`ci/mutants`).
+//! The storm judges the mutants in code that it runs, and the engine's own tests judge what is left. A mutant that does not compile
+//! is none. Not here: making and judging mutants (`ci/mutants`).
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use serde_json::Value;
+
+/// Code that no simulation runs: real files, threads and names, and the tools for operators.
+const NOT_SIMULATED: [&str; 9] = [
+    "server/descriptors.rs",
+    "server/disk_thread.rs",
+    "server/files/",
+    "server/names.rs",
+    "server/native.rs",
+    "server/work_thread.rs",
+    "store/recovery/dry_run.rs",
+    "store/repair.rs",
+    "store/revival.rs",
+];
 
 /// The fate of a mutant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -15,14 +28,18 @@ pub enum Fate {
     Storm,
     /// Only the engine's own tests noticed it.
     Tests,
-    /// Nobody noticed it.
+    /// Nobody has noticed it.
     Survived,
+    /// It is listed as one that behaves like the original.
+    Equivalent,
 }
 
 /// A mutant with its fate.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mutant {
-    /// The file.
+    /// Its name in `cargo gamma`.
+    pub id: String,
+    /// The file, below the engine's sources.
     pub file: String,
     /// The line in it.
     pub line: u64,
@@ -30,55 +47,65 @@ pub struct Mutant {
     pub change: String,
     /// The fate.
     pub fate: Fate,
-    /// The wall time of the storm until it noticed the mutant or gave up, in milliseconds.
-    pub storm_ms: u64,
+    /// The wall time until a judge noticed it, in milliseconds.
+    pub noticed_ms: u64,
 }
 
-/// Reads the report of the storm and, if there is one, that of the tests. The mutants are in the order of files and lines.
+impl Mutant {
+    /// Returns whether the storm runs its file.
+    #[must_use]
+    pub fn is_simulated(&self) -> bool {
+        !NOT_SIMULATED.iter().any(|path| self.file.starts_with(path))
+    }
+}
+
+/// Reads a list of mutants. `equivalent` is a TOML table of reasons by id, and `source` gives the text of a file.
 ///
 /// # Errors
 ///
 /// A description of the missing or invalid part.
-pub fn read(storm: &str, tests: Option<&str>) -> Result<Vec<Mutant>, String> {
-    let noticed_by_tests: BTreeMap<String, bool> = match tests {
-        Some(tests) => judged(tests)?.into_iter().map(|(id, noticed, _)| (id, noticed)).collect(),
-        None => BTreeMap::new(),
-    };
-    let fate = |id: &str, by_storm: bool| match (by_storm, noticed_by_tests.get(id)) {
-        (true, _) => Fate::Storm,
-        (false, Some(true)) => Fate::Tests,
-        (false, _) => Fate::Survived,
-    };
-    let mut mutants: Vec<_> =
-        judged(storm)?.into_iter().map(|(id, by_storm, mutant)| Mutant { fate: fate(&id, by_storm), ..mutant }).collect();
-    mutants.sort_by(|a, b| (&a.file, a.line, &a.change).cmp(&(&b.file, b.line, &b.change)));
-    if mutants.is_empty() { Err("found no judged mutant, expected some".to_owned()) } else { Ok(mutants) }
-}
-
-/// The mutants of a report that were judged: the id, whether anything noticed it, and its place.
-fn judged(report: &str) -> Result<Vec<(String, bool, Mutant)>, String> {
-    let report: Value = serde_json::from_str(report).map_err(|error| format!("found no JSON: {error}"))?;
-    let files = report["files"].as_object().ok_or("found no `files`, expected a report of `cargo gamma`")?;
-    let mut judged = Vec::new();
-    for (file, content) in files {
-        for mutant in content["mutants"].as_array().into_iter().flatten() {
-            let text = |name: &str| mutant[name].as_str().ok_or_else(|| format!("{file}: found no `{name}` in {mutant}"));
-            let noticed = match text("status")? {
-                "Killed" | "Timeout" | "RuntimeError" => true,
-                "Survived" | "NoCoverage" => false,
-                _ => continue,
-            };
-            let line = mutant["location"]["start"]["line"].as_u64().unwrap_or_default();
-            if is_switched_off(content["source"].as_str().unwrap_or_default(), line) {
-                continue;
-            }
-            let change = text("description").or_else(|_| text("mutatorName"))?.to_owned();
-            let storm_ms = mutant["duration"].as_f64().map_or(0, |duration| format!("{duration:.0}").parse().unwrap_or(0));
-            let place = Mutant { file: file.clone(), line, change, fate: Fate::Survived, storm_ms };
-            judged.push((text("id")?.to_owned(), noticed, place));
+pub fn sample(list: &str, equivalent: &str, source: impl Fn(&str) -> Result<String, String>) -> Result<Vec<Mutant>, String> {
+    let list: Vec<Value> = serde_json::from_str(list).map_err(|error| format!("found no list of mutants: {error}"))?;
+    let equivalent = toml::de::DeTable::parse(equivalent).map_err(|error| format!("found no table of reasons: {error}"))?;
+    let mut mutants = Vec::new();
+    // Every sample lists the mutants that the settings leave out.
+    for listed in list.iter().filter(|listed| listed["suppression"].is_null()) {
+        let text = |name: &str| listed[name].as_str().ok_or_else(|| format!("found no `{name}` in {listed}"));
+        let (id, file, line) = (text("id")?, text("file")?, listed["line"].as_u64().unwrap_or_default());
+        if !is_switched_off(&source(file)?, line) {
+            mutants.push(Mutant {
+                id: id.to_owned(),
+                file: file.trim_start_matches("raft/src/").to_owned(),
+                line,
+                change: format!("{} in {}", text("mutator")?, text("item_path")?),
+                fate: if equivalent.get_ref().contains_key(id) { Fate::Equivalent } else { Fate::Survived },
+                noticed_ms: 0,
+            });
         }
     }
-    Ok(judged)
+    Ok(mutants)
+}
+
+/// Takes a judge's report. The mutants that it is the first to notice get the fate `noticed`.
+///
+/// # Errors
+///
+/// If it is no report.
+pub fn judge(mutants: &mut Vec<Mutant>, report: &str, noticed: Fate) -> Result<(), String> {
+    let report: Value = serde_json::from_str(report).map_err(|error| format!("found no JSON: {error}"))?;
+    let files = report["files"].as_object().ok_or("found no `files`, expected a report of `cargo gamma`")?;
+    for judged in files.values().filter_map(|file| file["mutants"].as_array()).flatten() {
+        let Some(at) = mutants.iter().position(|mutant| judged["id"] == mutant.id && mutant.fate > noticed) else { continue };
+        // The report lists a mutant that hangs as a survivor.
+        let hangs = judged["statusReason"].as_str().is_some_and(|reason| reason.starts_with("timed out"));
+        if judged["status"] == "Killed" || hangs {
+            mutants[at].fate = noticed;
+            mutants[at].noticed_ms = judged["duration"].as_f64().map_or(0, |ms| format!("{ms:.0}").parse().unwrap_or(0));
+        } else if judged["status"] == "CompileError" {
+            mutants.remove(at);
+        }
+    }
+    Ok(())
 }
 
 /// True if a line belongs to a statement with the attribute that switches our own mutants on. Such code is not compiled, but
@@ -95,53 +122,58 @@ fn is_switched_off(source: &str, line: u64) -> bool {
     place <= attribute + 1 + length
 }
 
-/// The table, a row for each file and one for all, and then the survivors.
+/// The table, with rows for files, for parts and for all, and then the survivors. Shares leave equivalent mutants out.
 #[must_use]
 pub fn table(mutants: &[Mutant]) -> String {
-    let mut rows: BTreeMap<&str, [usize; 3]> = BTreeMap::new();
-    let mut all = [0; 3];
+    let mut rows: BTreeMap<(usize, &str), [usize; 4]> = BTreeMap::new();
     for mutant in mutants {
-        rows.entry(&mutant.file).or_default()[mutant.fate as usize] += 1;
-        all[mutant.fate as usize] += 1;
+        let part = mutant.file.split('/').next().filter(|_| mutant.is_simulated()).unwrap_or("unsimulated files");
+        for row in [&mutant.file, part, "all"].into_iter().enumerate() {
+            rows.entry(row).or_default()[mutant.fate as usize] += 1;
+        }
     }
-    let mut out = "| file | mutants | storm | only tests | survived |\n| --- | --- | --- | --- | --- |\n".to_owned();
-    for (name, [storm, tests, survived]) in rows.into_iter().chain([("all", all)]) {
-        let count = storm + tests + survived;
+    let mut out = "| code | storm | only tests | survived | equivalent |\n| --- | --- | --- | --- | --- |\n".to_owned();
+    for ((_, name), [storm, tests, survived, equivalent]) in rows {
+        let share = 100 * storm / (storm + tests + survived).max(1);
         // Writing into a string cannot fail.
-        let _ = writeln!(out, "| {name} | {count} | {storm} ({} %) | {tests} | {survived} |", 100 * storm / count);
+        let _ = writeln!(out, "| {name} | {storm} ({share} %) | {tests} | {survived} | {equivalent} |");
     }
-    let mut times: Vec<u64> = mutants.iter().filter(|mutant| mutant.fate == Fate::Storm).map(|mutant| mutant.storm_ms).collect();
+    let mut times: Vec<u64> =
+        mutants.iter().filter(|mutant| mutant.fate == Fate::Storm).map(|mutant| mutant.noticed_ms).collect();
     times.sort_unstable();
     let _ = writeln!(out, "\nThe storm needs {} ms for half of those that it notices.", times.get(times.len() / 2).unwrap_or(&0));
-    for Mutant { file, line, change, .. } in mutants.iter().filter(|mutant| mutant.fate == Fate::Survived) {
-        let _ = write!(out, "\nsurvived: {file}:{line}: {change}");
+    for Mutant { id, file, line, change, .. } in mutants.iter().filter(|mutant| mutant.fate == Fate::Survived) {
+        let _ = write!(out, "\nsurvived: {id} {file}:{line}: {change}");
     }
     out
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
-    fn report(mutants: &str) -> String {
-        format!(r#"{{"files": {{"core.rs": {{"mutants": [{mutants}]}}}}}}"#)
-    }
-
-    fn mutant(id: &str, line: u64, status: &str) -> String {
-        format!(r#"{{"id": "{id}", "description": "{id}", "status": "{status}", "location": {{"start": {{"line": {line}}}}}}}"#)
+    fn report(verdicts: &[(&str, &str, &str)]) -> String {
+        let mutants: Vec<_> =
+            verdicts.iter().map(|(id, status, why)| json!({"id": id, "status": status, "statusReason": why})).collect();
+        json!({"files": {"any.rs": {"mutants": mutants}}}).to_string()
     }
 
     #[test]
     fn tests_count_only_where_the_storm_saw_nothing() {
-        let fates = [("a", "Killed"), ("b", "Timeout"), ("c", "Survived"), ("d", "NoCoverage"), ("e", "CompileError")];
-        let storm: Vec<_> = fates.iter().zip(1..).map(|((id, status), line)| mutant(id, line, status)).collect();
-        let tests = report(&[mutant("b", 2, "Survived"), mutant("c", 3, "Killed")].join(", "));
-        let mutants = read(&report(&storm.join(", ")), Some(&tests)).expect("two reports");
-        let fates: Vec<_> = mutants.iter().map(|mutant| mutant.fate).collect();
-        assert_eq!(fates, [Fate::Storm, Fate::Storm, Fate::Tests, Fate::Survived]);
+        let file = |id| if id == "g" { "raft/src/store/repair.rs" } else { "raft/src/core/io.rs" };
+        let list = ["a", "b", "c", "d", "e", "f", "g"]
+            .map(|id| json!({"id": id, "file": file(id), "line": 4, "mutator": "m", "item_path": "p"}));
+        let mut mutants =
+            sample(&json!(list).to_string(), "f = 'Both branches do the same.'", |_| Ok(String::new())).expect("a list");
+        let storm = [("a", "Killed", ""), ("b", "Survived", "timed out: 9 s"), ("c", "Survived", ""), ("e", "CompileError", "")];
+        judge(&mut mutants, &report(&storm), Fate::Storm).expect("a report");
+        judge(&mut mutants, &report(&["a", "c", "g"].map(|id| (id, "Killed", ""))), Fate::Tests).expect("a report");
         let table = table(&mutants);
-        assert!(table.contains("\n| core.rs | 4 | 2 (50 %) | 1 | 1 |\n| all | 4 | 2 (50 %) | 1 | 1 |\n"), "{table}");
-        assert!(table.ends_with("\nsurvived: core.rs:4: d"), "{table}");
+        let sums =
+            "| core | 2 (50 %) | 1 | 1 | 1 |\n| unsimulated files | 0 (0 %) | 1 | 0 | 0 |\n| all | 2 (40 %) | 2 | 1 | 1 |\n";
+        assert!(table.contains(sums) && table.ends_with("\n\nsurvived: d core/io.rs:4: m in p"), "{table}");
     }
 
     #[test]
@@ -153,7 +185,7 @@ mod tests {
 
     #[test]
     fn what_is_no_report_is_refused() {
-        assert!(read("[]", None).is_err_and(|error| error.contains("expected a report")));
-        assert!(read(&report(""), None).is_err_and(|error| error.contains("no judged mutant")));
+        assert!(judge(&mut Vec::new(), "[]", Fate::Storm).is_err_and(|error| error.contains("expected a report")));
+        assert!(sample("{}", "", |_| Ok(String::new())).is_err_and(|error| error.contains("no list of mutants")));
     }
 }

@@ -6,16 +6,24 @@
 
 #![cfg(test)]
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
+use squall_sim::arena::ArenaKind;
 use squall_sim::arena::kind::Arenas;
+use squall_sim::campaign::exploration::RUNS_TO_MISS;
 use squall_sim::campaign::panics;
 use squall_sim::campaign::single::{How, judge};
 use squall_sim::campaign::sweep::cpu_ns;
 use squall_sim::campaign::turns::Turns;
 use squall_sim::run::subject::KvSubject;
+use squall_sim::scenario::Mark;
+
+/// As in the program `squall`.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The base seed if none is given.
 const BASE: u64 = 1;
@@ -50,21 +58,29 @@ fn no_run_fails() -> Result<(), String> {
 }
 
 /// Runs until one fails or the CPU time is spent. Tells each run that ended well.
+///
+/// The first turn of a scenario in the world lasts until it has reached its marks. A part of the engine that does nothing breaks no rule.
 fn storm(arenas: Arenas, base: u64, cpu_max_ns: u64, ended: &Sender<()>) -> Result<(), String> {
     let turns = Turns::bundled(base);
-    let mut apart_ns = 0;
-    for run in 0.. {
-        if cpu_ns() + apart_ns >= cpu_max_ns {
-            break;
-        }
-        let plan = turns.plan(run);
-        let how = How { arena: arenas.of_seed(plan.seed), ..How::default() };
-        let judged = judge(Arc::new(plan), &KvSubject, how).expect("settings that the engine accepts");
+    let mut sought: BTreeMap<String, Vec<Mark>> = BTreeMap::new();
+    let (mut turn, mut attempt, mut apart_ns) = (0, 0, 0);
+    while cpu_ns() + apart_ns < cpu_max_ns {
+        let plan = Arc::new(turns.plan_again(turn, attempt));
+        let (name, seed) = (&plan.scenario, plan.seed);
+        let arena = if attempt == 0 { arenas.of_seed(seed) } else { ArenaKind::World };
+        let judged =
+            judge(Arc::clone(&plan), &KvSubject, How { arena, ..How::default() }).expect("settings that the engine accepts");
         apart_ns += judged.cpu_ns_apart;
         if let Some(failure) = judged.failure {
-            let plan = &judged.plan;
-            let (name, seed, arena) = (&plan.scenario, plan.seed, judged.arena);
-            return Err(format!("run {run}, {name} seed {seed} in {arena}: {}: {}", failure.property, failure.message));
+            return Err(format!("turn {turn}, {name} seed {seed} in {arena}: {}: {}", failure.property, failure.message));
+        }
+        let sought = sought.entry(name.clone()).or_insert_with(|| plan.sometimes.clone());
+        sought.retain(|mark| !judged.outcome.as_ref().is_some_and(|outcome| outcome.marks.contains_key(mark)));
+        attempt += 1;
+        match sought.first().filter(|_| arenas != Arenas::One(ArenaKind::Madsim)) {
+            None => (turn, attempt) = (turn + 1, 0),
+            Some(mark) if attempt == RUNS_TO_MISS => return Err(format!("turn {turn}, {name}: no {mark} in {attempt} runs")),
+            Some(_) => {}
         }
         let _ = ended.send(());
     }
