@@ -222,7 +222,9 @@ impl Known {
     fn quorum_heard(&self, at_ns: u64, node: u64, span_ns: u64) -> Option<usize> {
         self.leads?;
         let others = self.answered.iter().zip(1..).filter(|(_, of)| *of != node);
-        let heard: Vec<NodeId> = others.filter(|((_, last_ns), _)| at_ns - last_ns < span_ns).map(|(_, of)| NodeId(of)).collect();
+        // The time 0 stands for one that was forgotten.
+        let heard: Vec<NodeId> =
+            others.filter(|((_, last_ns), _)| *last_ns > 0 && at_ns - last_ns < span_ns).map(|(_, of)| NodeId(of)).collect();
         let is_quorum = match &self.members {
             Some(members) => holds_quorum(members, &heard),
             None => heard.len() > self.answered.len() / 2,
@@ -318,6 +320,8 @@ mod tests {
         let acknowledged = |round| message(1, round, Body::HeartbeatAck { tail: LogIndex(0), matched: LogIndex(0) });
         let mut stability = stability();
         stability.observed(0, 1, &Observation::RoleChanged { term: TERM, role: RoleKind::Leader });
+        stability.lost_track(1);
+        assert!(stability.clone().observed(50 * MS, 1, &lost).is_none(), "its clock has jumped, early in the run");
         stability.took(300 * MS, 1, 4, 2, &acknowledged(7));
         stability.took(350 * MS, 1, 4, 3, &acknowledged(6));
         assert!(stability.clone().observed(400 * MS, 1, &lost).is_some());
