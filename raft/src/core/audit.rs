@@ -42,6 +42,11 @@ impl Core {
         }
     }
 
+    /// The last value of [`Self::note_unapplied`].
+    pub(crate) const fn unapplied_bytes(&self) -> u64 {
+        self.unapplied_bytes
+    }
+
     fn audit_writes(&self) -> Result<(), String> {
         let head = self.log.head().index;
         for end in self.io.marks.iter().map(|(_, end)| *end).chain([self.io.log]) {

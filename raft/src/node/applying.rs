@@ -122,8 +122,9 @@ impl<S: StateMachine> Seat<S> {
         if self.unapplied_bytes > 0 {
             self.counted = self.applied();
             self.unapplied_bytes = 0;
-            core.note_unapplied(0);
         }
+        // In any case, because a snapshot clears only the count here.
+        core.note_unapplied(0);
     }
 
     /// The time at which simulated work ends.

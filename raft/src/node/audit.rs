@@ -55,7 +55,7 @@ impl<S: StateMachine> Node<S> {
         let kept = running.snapshots.kept_up_to(core.durable_log().index);
         let kept_max = retained.saturating_add(1 + core.shipments().count());
         ensure!(
-            kept <= kept_max || !running.may_remove_snapshots(),
+            kept <= kept_max || core.lacks_state() || running.snapshots.is_restoring(),
             "found {kept} snapshots on the disk, expected at most {kept_max}"
         );
         let keeps_state = core.is_witness() && running.is_other_kind() && core.present_members().0 < applied;
@@ -75,6 +75,7 @@ impl<S: StateMachine> Node<S> {
             ("requests", running.waiting.open()),
             ("messages behind the disk", running.outbox.len()),
             ("bytes to apply", usize::try_from(running.seat.unapplied_bytes()).unwrap_or(usize::MAX)),
+            ("bytes that hold commands back", usize::try_from(running.core.unapplied_bytes()).unwrap_or(usize::MAX)),
             ("files that only need to be removed", running.snapshots.garbage() + self.store.purged_segments()),
         ];
         if let Role::Leader(leader) = running.core.role() {

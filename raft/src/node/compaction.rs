@@ -169,7 +169,7 @@ impl<S: StateMachine> Node<S> {
 
 impl<S: StateMachine> Running<S> {
     /// Returns whether the newest snapshot is known to have the state.
-    pub(super) fn may_remove_snapshots(&self) -> bool {
+    fn may_remove_snapshots(&self) -> bool {
         !self.core.lacks_state() && !self.snapshots.is_restoring()
     }
 

@@ -469,3 +469,22 @@ fn snapshots_that_piled_up_behind_a_slow_log_are_removed_when_it_is_durable() {
     member.disk_works();
     assert!(matches!(snapshots(&member).len(), 1 | 2), "{:?}", snapshots(&member));
 }
+
+/// As a leader, the member would otherwise refuse commands as busy for ever.
+#[test]
+fn commands_that_a_snapshot_has_replaced_wait_no_more() {
+    let mut member = Member::new(1, 3, Kv::default());
+    member.config.raft.limits.append_entries_max = 1;
+    member.restart();
+    member.node.apply_when_asked();
+    let command = Payload::Command(Command::<Bytes>::Register.encode());
+    let entries = [1, 2, 3].map(|index| Entry { id: LogId::new(1, index), payload: command.clone() }).into();
+    let snapshot = part(LogId::new(1, 4), GOLDEN.len() as u64, 0, GOLDEN);
+    let append = Message { body: Body::Append { prev: LogId::default(), entries, commit: LogIndex(3) }, ..snapshot.clone() };
+    for (message, applied) in [(append, 0), (snapshot, 4)] {
+        member.input(Input::Message { from: NodeId(2), message });
+        member.disk_works();
+        assert_eq!(member.node.applied(), LogIndex(applied));
+    }
+    assert_eq!(member.node.audit_idle(), Ok(()));
+}
