@@ -62,7 +62,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     /// Judges what must hold at the instant of an event.
     fn audit_moment(&mut self, node: NodeId, observation: Observation) {
         if let Observation::Recovered { .. } = observation {
-            self.audit_synced(node, |file| matches!(Owner::of(file), Owner::Segment(_) | Owner::Snapshot(_)));
+            // Not the snapshots: the log depends on one only behind a purge, and both kinds of purges are judged below.
+            self.audit_synced(node, |file| matches!(Owner::of(file), Owner::Segment(_)));
         }
         if let Observation::SnapshotTaken { last } | Observation::LogReplaced { last, .. } = observation {
             let snapshot = file_name(last);

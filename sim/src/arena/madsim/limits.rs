@@ -22,8 +22,9 @@ const NODE_OF_SHORT_PARTS: NodeId = NodeId(2);
 /// The limits of one boot.
 pub(super) fn limits(raft: &squall_raft::config::Config, drawn: Option<DriverLimits>, is_older: bool) -> Limits {
     let defaults = Limits::for_config(raft);
-    let defaults = if drawn.is_some_and(|drawn| drawn.is_tight) { tightened(defaults) } else { defaults };
     let has_short_parts = drawn.is_some() && raft.me.node == NODE_OF_SHORT_PARTS;
+    // A stream of madsim carries one write per millisecond. With a write for each short part, heartbeats would wait for seconds.
+    let defaults = if drawn.is_some_and(|drawn| drawn.is_tight) && !has_short_parts { tightened(defaults) } else { defaults };
     let part_bytes = if has_short_parts { PART_BYTES_MIN } else { defaults.codec.part_bytes };
     let queue_max = drawn.map_or(usize::try_from(PEER_MESSAGES_MAX).unwrap_or(usize::MAX), |drawn| drawn.peer_messages_max);
     Limits {
