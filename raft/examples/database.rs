@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::error::Error;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -26,8 +27,8 @@ const PAIRS: TableDefinition<'_, &str, &str> = TableDefinition::new("pairs");
 const NOTES: TableDefinition<'_, (), &[u8]> = TableDefinition::new("notes");
 
 const STATE: &str = "state.redb";
-/// The file of a state that is being restored.
-const FRESH: &str = "fresh.redb";
+/// The folder for states that were never persisted. The node may apply commands to one while it restores another.
+const FRESH: &str = "fresh";
 
 /// The pairs in one part of a snapshot.
 const PART_PAIRS: usize = 1_000;
@@ -41,17 +42,26 @@ struct Store {
     change: Arc<Mutex<Option<WriteTransaction>>>,
     /// The state as it was, for a snapshot.
     view: Option<Arc<ReadTransaction>>,
-    is_fresh: bool,
+    fresh: Option<Arc<FreshFile>>,
+}
+
+/// The file of a state that was never persisted. It is removed with its last handle.
+struct FreshFile(PathBuf);
+
+impl Drop for FreshFile {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.0); // It is gone already if it was persisted.
+    }
 }
 
 impl Store {
-    fn open(folder: &Path, file: &str) -> Self {
-        let database = Arc::new(Database::create(folder.join(file)).expect("a database"));
+    fn open(folder: &Path, file: &Path) -> Self {
+        let database = Arc::new(Database::create(file).expect("a database"));
         let tables = database.begin_write().expect("a transaction");
         tables.open_table(PAIRS).expect("a table");
         tables.open_table(NOTES).expect("a table");
         tables.commit().expect("tables");
-        Self { folder: folder.to_owned(), database, change: Arc::default(), view: None, is_fresh: file == FRESH }
+        Self { folder: folder.to_owned(), database, change: Arc::default(), view: None, fresh: None }
     }
 
     fn change<R>(&self, work: impl FnOnce(&WriteTransaction) -> R) -> R {
@@ -112,21 +122,19 @@ impl StateMachine for Store {
     }
 
     fn fresh(&self) -> Self {
-        let file = self.folder.join(FRESH);
-        if file.exists() {
-            fs::remove_file(file).expect("a file that can be removed");
-        }
-        Self::open(&self.folder, FRESH)
+        static MADE: AtomicU64 = AtomicU64::new(0);
+        let file = self.folder.join(FRESH).join(MADE.fetch_add(1, Ordering::Relaxed).to_string());
+        let empty = Self::open(&self.folder, &file);
+        Self { fresh: Some(Arc::new(FreshFile(file))), ..empty }
     }
 
     fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {
         self.change(|change| drop(change.open_table(NOTES).expect("a table").insert((), &note()[..]).expect("a note")));
         let change = self.change.lock().expect("no panic before").take();
         change.into_iter().for_each(|change| change.commit().expect("a durable state"));
-        if self.is_fresh {
-            fs::rename(self.folder.join(FRESH), self.folder.join(STATE)).expect("a file");
+        if let Some(fresh) = self.fresh.take() {
+            fs::rename(&fresh.0, self.folder.join(STATE)).expect("a file");
             fs::File::open(&self.folder).and_then(|folder| folder.sync_all()).expect("a durable name");
-            self.is_fresh = false;
         }
     }
 
@@ -138,6 +146,10 @@ impl StateMachine for Store {
 
 async fn start(folder: &Path) -> Result<Server<Store, Native>, Box<dyn Error>> {
     let opened = Folder::open(&folder.join("log"))?;
+    if folder.join(FRESH).exists() {
+        fs::remove_dir_all(folder.join(FRESH))?; // A crash may have left some.
+    }
+    fs::create_dir(folder.join(FRESH))?;
     let mut raft = Config::new(ClusterId(7), NodeId(1), Configuration::of_voters([NodeId(1)])?);
     raft.initialize = true;
     raft.snapshots.entries = 1_000;
@@ -146,7 +158,7 @@ async fn start(folder: &Path) -> Result<Server<Store, Native>, Box<dyn Error>> {
         limits: Limits::for_config(&raft),
         listen: "127.0.0.1:0".into(),
         peers: BTreeMap::new(),
-        node: NodeConfig { raft, machine: Store::open(folder, STATE) },
+        node: NodeConfig { raft, machine: Store::open(folder, &folder.join(STATE)) },
     };
     Ok(Server::start(Native::new(opened.files), config, Tracing { node: NodeId(1) }).await?)
 }

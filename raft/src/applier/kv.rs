@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -29,6 +30,17 @@ use crate::hash_encoding::Sink;
 pub struct Kv {
     values: BTreeMap<Bytes, Value>,
     digest: u64,
+    /// True if it acts like a database.
+    persists: bool,
+    durable: Option<Arc<Durable>>,
+}
+
+/// The state at the last [`StateMachine::persist`].
+#[derive(Debug)]
+struct Durable {
+    values: BTreeMap<Bytes, Value>,
+    digest: u64,
+    note: Bytes,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -256,6 +268,37 @@ impl StateMachine for Kv {
             self.set(key, Keep::Nothing, value);
         }
         Ok(())
+    }
+
+    fn fresh(&self) -> Self {
+        if self.persists { Self::database() } else { self.clone() }
+    }
+
+    fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {
+        if self.persists {
+            self.durable = Some(Arc::new(Durable { values: self.values.clone(), digest: self.digest, note: note().into() }));
+        }
+    }
+
+    fn persisted(&self) -> Option<Bytes> {
+        self.durable.as_ref().map(|durable| durable.note.clone())
+    }
+}
+
+/// A simulated database. Its disk is a copy in memory.
+#[doc(hidden)]
+impl Kv {
+    /// An empty one that persists its state.
+    #[must_use]
+    pub fn database() -> Self {
+        Self { persists: true, ..Self::default() }
+    }
+
+    /// The database as a crash would leave it; `None` if it has never persisted its state.
+    #[must_use]
+    pub fn after_crash(&self) -> Option<Self> {
+        let Durable { values, digest, .. } = &**self.durable.as_ref()?;
+        Some(Self { values: values.clone(), digest: *digest, persists: true, durable: self.durable.clone() })
     }
 }
 

@@ -11,10 +11,9 @@
 //! ```
 //!
 //! A follower also asks for a snapshot if it cannot apply a committed entry whose payload is damaged on its disk, and the leader does
-//! not give it the entry, or its disk cannot be repaired
-//! ([`super::mending`]). Its answers to heartbeats then come with a `SnapshotAck` that names the entry by its
-//! index. So does a follower whose snapshot is damaged, because nothing else has the entries before its log. It votes, and does not
-//! campaign.
+//! not give it the entry, or its disk cannot be repaired ([`super::mending`]). Its answers to heartbeats then come with a
+//! `SnapshotAck` that names the entry by its index. So does a follower whose snapshot is damaged, because nothing else has the
+//! entries before its log. It votes, and does not campaign.
 //!
 //! A follower may tell with a `SnapshotRoom` that it takes more parts before it has answered the first one. Otherwise one part is
 //! under way. Parts are sent again if heartbeats are answered for long and the parts are not.
@@ -171,6 +170,10 @@ impl Core {
     fn take_over(&mut self, now: LocalTime, asked: Option<Envelope>, last: LogId, hash: u64, out: &mut impl Output) {
         if !matches!(self.role, Role::Follower(_)) {
             return; // The node has campaigned meanwhile. The next leader will feed it again.
+        }
+        // A crash may take the term from the log, and leave a snapshot or a database with entries of that term.
+        if last.term > self.hard.term {
+            self.adopt_term(now, last.term, out);
         }
         self.snapshot = self.snapshot.max(last);
         self.lacks = self.lacks.filter(|lacks| lacks.index > last.index);

@@ -103,7 +103,9 @@ impl<S: StateMachine> Node<S> {
         if let Some(applier) = running.seat.here().filter(|applier| is_news && applier.witness().is_none()) {
             out.observe(Observation::Restored { index: applier.applied(), digest: applier.digest() });
         }
-        if running.core.log().is_damaged() {
+        // A database may have replaced the log. Followers and `squall wal revive` need a snapshot of the purged entries.
+        let is_uncovered = running.core.log().head() == header.last && running.snapshots.len_of(header.last).is_none();
+        if running.core.log().is_damaged() || is_uncovered {
             running.snapshots.take_soon();
         }
         self.follow_up(now, out);
@@ -156,9 +158,11 @@ impl<S: StateMachine> Node<S> {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let last = header.last;
         if !running.snapshots.take(&self.config, saving, &header) {
-            if self.config.machine.persisted().is_some() {
+            // A state machine that persists its state goes on doing so. The log stays whole.
+            if running.seat.here().is_some_and(|applier| applier.machine().persisted().is_some()) {
                 running.snapshots.answer(last.index, out);
             } else {
+                running.snapshots.take_no_more();
                 self.tell_of_no_snapshot(last, out);
             }
         }

@@ -13,6 +13,7 @@ use crate::applier::snapshot::Restoring;
 use crate::applier::{Applier, StateMachine};
 use crate::log_view::LogView;
 use crate::store::snapshot::{Records, SnapshotHeader, put_record};
+use crate::types::LogIndex;
 
 /// Records are taken from pieces of this length.
 const PIECE_BYTES: usize = 1 << 20;
@@ -36,6 +37,10 @@ pub(super) fn restore<S: StateMachine>(config: &NodeConfig<S>, log: &LogView) ->
             let Some((_, restoring)) = &mut state else {
                 let header = SnapshotHeader::decode(&record).ok()?;
                 if header.cluster != config.raft.cluster || !fits(log, header.last) {
+                    return None;
+                }
+                // The state would replace the whole log. Without snapshots, no follower could get those entries from this node.
+                if !log.holds(header.last) && log.head().index == LogIndex(0) && config.machine.save(None).is_none() {
                     return None;
                 }
                 let restoring = Restoring::begin(config.machine.clone(), &config.raft.limits, header.last.index);

@@ -171,6 +171,11 @@ impl<S: StateMachine> Snapshots<S> {
         self.due = LogIndex(1);
     }
 
+    /// Lets no further snapshot become due by its entries.
+    pub const fn take_no_more(&mut self) {
+        self.due = LogIndex(u64::MAX);
+    }
+
     /// Notes the payload of an applied entry.
     #[inline]
     pub const fn note_applied(&mut self, bytes: u64) {
@@ -205,13 +210,7 @@ impl<S: StateMachine> Snapshots<S> {
         self.garbage.extend(self.draft.take().map(|draft| part_name(draft.last)).into_iter().chain(self.reserve.release()));
         (self.due, self.bytes_left) = (due_behind(config, last.index), bytes_between(config));
         self.garbage.extend(self.begun.take().map(|(last, _)| part_name(last)));
-        let Some(saving) = saving else {
-            // A state machine that persists its state goes on doing so. The log stays whole.
-            if config.machine.persisted().is_none() {
-                self.due = LogIndex(u64::MAX);
-            }
-            return false;
-        };
+        let Some(saving) = saving else { return false };
         #[cfg(feature = "mutants")]
         let saving = self.take_wrongly(config, saving, last);
         let mut bytes = Vec::new();

@@ -132,6 +132,11 @@ impl Disk {
         }
     }
 
+    /// A copy that is never full.
+    pub(crate) fn with_room(&self) -> Self {
+        Self { capacity_bytes: None, ..self.clone() }
+    }
+
     /// The names of all files, as a running process sees them, in ascending order.
     pub fn names(&self) -> impl Iterator<Item = &FileName> {
         self.folder.live.iter().map(|(name, _)| name)

@@ -62,8 +62,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     /// Judges what must hold at the instant of an event.
     fn audit_moment(&mut self, node: NodeId, observation: Observation) {
         if let Observation::Recovered { .. } = observation {
-            // Not the snapshots: the log depends on one only behind a purge, and both kinds of purges are judged below.
-            self.audit_synced(node, |file| matches!(Owner::of(file), Owner::Segment(_)));
+            let restored = self.arena.with_process(node, |process| Some(file_name(process.core()?.snapshot()))).flatten();
+            self.audit_synced(node, |file| matches!(Owner::of(file), Owner::Segment(_)) || restored.as_ref() == Some(file));
         }
         if let Observation::SnapshotTaken { last } | Observation::LogReplaced { last, .. } = observation {
             let snapshot = file_name(last);

@@ -13,12 +13,14 @@ use crate::world::{Observer, World};
 impl<S: Subject> Run<S, World<Node<S::Machine>>> {
     /// Ends a node's process by a power loss or by a kill. Returns false if the process does not run.
     pub(crate) fn crash(&mut self, node: NodeId, power: bool, observer: &mut dyn Observer<Node<S::Machine>>) -> bool {
+        self.copy_databases();
         let mut both = Both::of(&mut self.judge, observer);
         if power { Arena::power_loss(&mut self.arena, node, &mut both) } else { Arena::kill(&mut self.arena, node, &mut both) }
     }
 
     /// Restarts a node.
     pub(crate) fn restart(&mut self, node: NodeId, observer: &mut dyn Observer<Node<S::Machine>>) {
+        self.open_database(node, observer);
         Arena::start(&mut self.arena, node, &mut Both::of(&mut self.judge, observer));
     }
 

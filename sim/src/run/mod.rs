@@ -17,7 +17,9 @@
 mod audits;
 pub mod clients;
 mod crash;
+mod databases;
 pub(crate) mod disorder;
+mod drills;
 pub mod faults;
 mod judge;
 mod phases;
@@ -39,6 +41,7 @@ use squall_raft::membership::Configuration;
 use squall_raft::message::Message;
 use squall_raft::node::request::Request;
 use squall_raft::node::{Node, NodeConfig};
+use squall_raft::store;
 use squall_raft::types::NodeId;
 
 use self::clients::{Client, ClientAction, ClientContext, HistoryOf, Sources, Totals};
@@ -113,6 +116,8 @@ pub struct Run<S: Subject, A = World<Node<<S as Subject>::Machine>>> {
     supervisor: Supervisor,
     /// Members that have lost their disk and do not vote yet.
     lost: BTreeMap<u64, Renewal>,
+    /// Copies of databases, which their nodes have not opened yet.
+    databases: BTreeMap<NodeId, S::Machine>,
     /// The members that each node knew last; empty if they never changed.
     members: BTreeMap<NodeId, Configuration>,
     /// The tenure of the leader that a quorum follows, in the liveness phase.
@@ -123,6 +128,10 @@ pub struct Run<S: Subject, A = World<Node<<S as Subject>::Machine>>> {
     quiet_at_ns: u64,
     instant: (u64, u64),
     audit_turn: audits::Turn,
+    /// The settings of each node's log.
+    stores: BTreeMap<NodeId, store::Options>,
+    /// The number of drills so far.
+    drills: u32,
     ended: Option<Ending>,
     /// The marks before the last leader was killed. Later ones do not count.
     marks_before_silence: Option<Marks>,
@@ -277,7 +286,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         for node in 1..=plan.nodes {
             let mut raft = settings::engine(&plan, node)?;
             change(node, &mut raft);
-            nodes.push((NodeId(node), NodeConfig { raft, machine: subject.machine() }));
+            nodes.push((NodeId(node), NodeConfig { raft, machine: databases::empty(&plan, &subject) }));
         }
         let mut outputs = Outputs::default();
         let faults =
@@ -292,6 +301,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         };
         let clients = (0..plan.clients.len()).map(client).collect();
         let mut run = Self {
+            stores: nodes.iter().map(|(node, config)| (*node, store::Options::from(&config.raft))).collect(),
+            drills: 0,
             arena: A::new(entropy, nodes, settings::world(&plan)),
             judge: Judge::new(&plan, watch),
             faults,
@@ -308,6 +319,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             tried: BTreeMap::new(),
             supervisor: Supervisor::new(entropy),
             lost: BTreeMap::new(),
+            databases: BTreeMap::new(),
             members: BTreeMap::new(),
             tenure: None,
             healed_at_ns: 0,

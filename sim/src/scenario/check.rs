@@ -311,6 +311,8 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         ("lease_reads", engine.lease_reads),
         ("follower_reads", engine.follower_reads),
         ("cluster_clients", engine.cluster_clients),
+        ("database", engine.database),
+        ("disk_drills", engine.disk_drills),
         ("tight_driver", engine.tight_driver),
         ("preallocate", engine.preallocate),
     ];

@@ -288,6 +288,24 @@ settings! {
         set(_config): { let _of_the_driver = tight_driver; };
     }
 
+    /// True if each state machine persists its state on a disk of its own.
+    database {
+        said: Range<bool> = Range::fixed(false), [];
+        drawn: bool, [default, skip_serializing_if = "is_off"];
+        draw(pick, engine): pick.setting("database", engine.database);
+        say(database): Range::fixed(database);
+        set(_config): { let _of_the_subject = database; };
+    }
+
+    /// True if copies of some crashed disks are damaged, repaired and revived.
+    disk_drills {
+        said: Range<bool> = Range::fixed(false), [];
+        drawn: bool, [default, skip_serializing_if = "is_off"];
+        draw(pick, engine): pick.setting("disk_drills", engine.disk_drills);
+        say(disk_drills): Range::fixed(disk_drills);
+        set(_config): { let _of_the_run = disk_drills; };
+    }
+
     /// The voters without a state machine, which are the last nodes.
     witnesses {
         said: Range<u64> = Range::fixed(0), [];

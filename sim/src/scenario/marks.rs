@@ -15,6 +15,7 @@ macro_rules! marks {
     ($($variant:ident = $name:literal: $doc:literal,)+) => {
         /// A situation that a run may reach. Names are stable, because recorded seeds contain them.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+        #[non_exhaustive]
         pub enum Mark {
             $(#[doc = $doc] $variant,)+
         }
@@ -115,6 +116,7 @@ marks! {
     DamageMended = "damage_mended": "A node got the payload of a damaged entry from another member, and wrote it to its disk.",
     DamageReplaced = "damage_replaced": "A follower lacked a damaged entry or a damaged snapshot, and got a snapshot from the leader.",
     RestoredFromSnapshot = "restored_from_snapshot": "A node started and restored its state machine from a snapshot.",
+    StartedFromDatabase = "started_from_database": "A node started from the state that its state machine had persisted.",
     DiskErrorHaltedNode = "disk_error_halted_node": "A node halted after a disk operation had failed.",
     FullDiskHaltedNode = "full_disk_halted_node": "A node halted because its disk was full.",
     DamageHaltedNode = "damage_halted_node": "A node halted, and its disk lacked data that it had promised.",
@@ -226,6 +228,7 @@ impl Mark {
             | Self::LogPurged
             | Self::LogReplaced
             | Self::RestoredFromSnapshot
+            | Self::StartedFromDatabase
             | Self::LogZeroedAhead
             | Self::LogCacheBound
             | Self::EntriesReadBack

@@ -289,6 +289,8 @@ mod sound {
                 batch_requests_max: Range::fixed(entries.high),
                 witnesses: Range { low: 0, high: part / 2 },
                 older_nodes: Range { low: 0, high: 3 },
+                database: Range { low: false, high: true },
+                disk_drills: Range { low: false, high: true },
                 tight_driver: Range { low: false, high: true },
                 older_snapshots: Range { low: 0, high: 2 },
                 cluster_clients: Range { low: false, high: true },

@@ -22,8 +22,10 @@ use crate::store::format::{Cursor, SegmentId};
 use crate::store::places::Place;
 use crate::store::reader::Step;
 use crate::store::segments::{self, zeros};
+use crate::store::snapshot::{draft_name, file_name};
 use crate::store::writer::FrameWriter;
 use crate::store::{SECTOR, StoreError};
+use crate::types::LogId;
 
 /// The smallest number of bytes that shows whether a file is a backup.
 pub(super) const BACKUP_BYTES_MIN: u64 = 2 * SECTOR;
@@ -177,6 +179,7 @@ impl Recovery {
     fn renew_segment(&self) -> VecDeque<DiskOp> {
         let (listed, header) = (self.listed_now(), &self.chain[self.at].1);
         let mut ops = self.removals(&[]);
+        ops.extend(self.renew_snapshots());
         ops.extend(segments::make_of(header, &listed.file, listed.bytes));
         ops.extend(self.seal());
         ops
@@ -197,6 +200,7 @@ impl Recovery {
         let backup = Backup::new(id, &place.cursor, bytes(), zeros_to);
         let mut ops = self.removals(&self.backups);
         ops.extend(backup.make(id, header));
+        ops.extend(self.renew_snapshots());
         ops.push_back(DiskOp::SyncDir);
         if self.is_missing {
             ops.push_back(DiskOp::WriteSync { file: file(), offset, bytes: bytes() });
@@ -212,6 +216,20 @@ impl Recovery {
         }
         ops.extend(self.backups.iter().chain([&backup]).map(|backup| DiskOp::Remove { file: backup.file.clone() }));
         ops
+    }
+
+    /// Names the snapshots anew whose names may not be durable. A sync of the folder must follow.
+    ///
+    /// A crash between the two renames loses the snapshot. So the oldest state that the log continues stays as it is. Its name is
+    /// durable, because everything older was removed only after its sync.
+    fn renew_snapshots(&self) -> impl Iterator<Item = DiskOp> {
+        let (log, all) = (&self.replay.log, || self.folder.snapshots.iter().map(|(last, _)| *last));
+        let oldest = all().chain([LogId::default()]).filter(|last| log.holds(*last)).min();
+        let certain = oldest.max(self.replay.published.as_ref().map(|(_, header)| header.last));
+        all().filter(move |last| oldest.is_some() && Some(*last) > certain).flat_map(|last| {
+            let (file, draft) = (file_name(last), draft_name(last));
+            [DiskOp::Rename { from: file.clone(), to: draft.clone() }, DiskOp::Rename { from: draft, to: file }]
+        })
     }
 
     /// Overwrites everything between the log's end and `end`. The file is not truncated, because that would release

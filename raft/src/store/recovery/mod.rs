@@ -88,6 +88,7 @@
 //! | zeros behind it, also over an erased batch or a torn write | written again: one sector, or as far as any boot began to |
 //! | a newest segment without a frame | it is made anew, and replaces the old file of the same name |
 //! | the seal before it | written again while no frame follows it; the first frame waits until the seal is synced |
+//! | the name of a snapshot on which the log does not depend yet | the file is renamed twice |
 //! | removed segments | not needed: a segment that comes back is older than the log, and is removed again |
 //!
 //! A newest segment without a frame is in doubt as a whole: its name, header and reserved space, and the remains of its

@@ -23,6 +23,19 @@ pub trait Subject: Clone + Send + 'static {
     /// The state machine before the first command.
     fn machine(&self) -> Self::Machine;
 
+    /// An empty state machine that [persists](StateMachine::persist) its state, for runs with the setting `database`. The default is
+    /// [`Self::machine`].
+    fn database(&self) -> Self::Machine {
+        self.machine()
+    }
+
+    /// The database that a restart would open if its node crashed now. `None` if this one has never persisted its state: the node
+    /// then finds the database from which it started.
+    fn after_crash(&self, database: &Self::Machine) -> Option<Self::Machine> {
+        let _ = database;
+        None
+    }
+
     /// The model.
     fn model(&self) -> Self::Model;
 
@@ -68,6 +81,14 @@ impl Subject for KvSubject {
 
     fn machine(&self) -> Kv {
         Kv::default()
+    }
+
+    fn database(&self) -> Kv {
+        Kv::database()
+    }
+
+    fn after_crash(&self, database: &Kv) -> Option<Kv> {
+        database.after_crash()
     }
 
     fn model(&self) -> KvModel {

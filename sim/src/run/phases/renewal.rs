@@ -79,6 +79,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             (config.raft.initialize, config.raft.me.incarnation) = (true, incarnation);
         };
         self.arena.reconfigure(node, change, both);
+        self.lose_database(node);
+        self.stores.entry(node).and_modify(|store| store.identity.me.incarnation = incarnation);
         self.judge.begins(node, incarnation);
         self.supervisor.forget(node.0);
         self.lost.insert(node.0, Renewal::Back(incarnation));

@@ -88,6 +88,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     }
 
     fn act(&mut self, action: &Action, observer: &mut dyn Observer<Node<S::Machine>>) {
+        self.copy_databases();
         let both = &mut Both::of(&mut self.judge, observer);
         let arena = &mut self.arena;
         match *action {

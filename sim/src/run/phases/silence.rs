@@ -27,6 +27,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     /// Goes one step on: every demand is met now. Looks again later, unless the run is over.
     pub(in crate::run) fn settled(&mut self, is_overdue: bool, observer: &mut dyn Observer<Node<S::Machine>>) {
         let leader = self.tenure.map(|tenure| (tenure.leader, tenure.term));
+        self.copy_databases();
         match (self.phase, leader) {
             // A slow disk may still have the last entries under way.
             (Phase::Silent { asked: true, .. }, _) if !is_overdue && self.audited(true).is_some() => {}

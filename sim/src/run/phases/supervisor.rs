@@ -103,6 +103,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         if self.is_lost(node) {
             return self.renew(node, observer);
         }
+        self.drill(NodeId(node));
+        self.open_database(NodeId(node), observer);
         self.arena.start(NodeId(node), &mut Both::of(&mut self.judge, observer));
         self.arena.break_before_disk_op(NodeId(node), self.faults.next_disk_op(0));
     }
@@ -112,6 +114,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     pub(in crate::run) fn came_up(&mut self, node: u64, observer: &mut dyn Observer<Node<S::Machine>>) {
         let again = self.supervisor.came_up(node);
         self.judge.marks.hit_if(again, Mark::HaltedNodeCameBack);
+        self.judge.marks.hit_if(self.has_persisted(NodeId(node)), Mark::StartedFromDatabase);
         if self.supervisor.is_new(node) {
             let mut both = Both::of(&mut self.judge, observer);
             self.arena.reconfigure(NodeId(node), |config| config.raft.initialize = false, &mut both);

@@ -1,0 +1,74 @@
+//! A copy of a node's disk. Its operations end at once, and have no faults.
+
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use squall_raft::entry::Persist;
+use squall_raft::process::{DiskError, DiskOp, DiskReply, FileName, OpId};
+use squall_raft::store::wal::Wal;
+use squall_raft::store::{Options, Recovered, StoreError, StoreEvent};
+use squall_raft::types::{BootNumber, IoId};
+
+use crate::disk::{Disk, Stamp};
+
+/// No node starts so often.
+const FIRST_BOOT: u32 = 1 << 24;
+
+/// The copy, and the settings of its node.
+#[derive(Clone, Debug)]
+pub(super) struct DiskCopy {
+    pub disk: Disk,
+    pub options: Options,
+    stamp: Stamp,
+}
+
+impl DiskCopy {
+    pub fn of(disk: &Disk, options: Options) -> Self {
+        Self { disk: disk.with_room(), options, stamp: Stamp { boot: FIRST_BOOT, ordinal: 0 } }
+    }
+
+    pub fn execute(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError> {
+        self.stamp.ordinal += 1;
+        self.disk.execute(op, self.stamp)
+    }
+
+    /// Executes an operation that must succeed.
+    pub fn demand(&mut self, op: &DiskOp) -> Result<DiskReply, String> {
+        self.execute(op).map_err(|error| format!("found a disk operation that ends with {error:?}, expected a valid one"))
+    }
+
+    /// The content of a file; nothing if it is missing.
+    pub fn read(&mut self, file: &FileName) -> Bytes {
+        match self.execute(&DiskOp::Read { file: file.clone(), offset: 0, len: u64::MAX }) {
+            Ok(DiskReply::Bytes(bytes)) => bytes,
+            _ => Bytes::new(),
+        }
+    }
+
+    /// Recovers the log, with all payloads. Then it repeats term and vote, so that the loss of the last frame changes nothing.
+    pub fn start(&mut self) -> Result<Recovered, StoreError> {
+        self.stamp.boot += 1;
+        let (boot, mut ops) = (BootNumber(self.stamp.boot), Vec::new());
+        let mut wal = Wal::boot(Options { cache_bytes: u64::MAX, ..self.options }, boot, &mut ops);
+        let Some(StoreEvent::Recovered(recovered)) = self.work(&mut wal, &mut ops)? else {
+            unreachable!("a boot ends with the log");
+        };
+        wal.persist(IoId { boot, seq: 1 }, Persist::HardState(recovered.hard_state));
+        wal.flush(&mut ops);
+        self.work(&mut wal, &mut ops)?;
+        Ok(recovered)
+    }
+
+    /// Executes operations until the store has none left. Returns its last event.
+    fn work(&mut self, wal: &mut Wal, ops: &mut Vec<(OpId, DiskOp)>) -> Result<Option<StoreEvent>, StoreError> {
+        let (mut queue, mut last) = (VecDeque::new(), None);
+        loop {
+            queue.extend(ops.drain(..));
+            let Some((op, what)) = queue.pop_front() else { return Ok(last) };
+            match wal.disk_done(op, self.execute(&what), ops) {
+                Some(StoreEvent::Failed(error)) => return Err(error),
+                event => last = event.or(last),
+            }
+        }
+    }
+}

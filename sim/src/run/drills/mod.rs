@@ -1,0 +1,62 @@
+//! Drills: an operator's tools meet copies of the disks that crashes have left, in runs with the setting `disk_drills`.
+//!
+//! ```text
+//!  copy -+-> repair and start ---> a mishap ---> start, and repair: the same log, or a refusal
+//!        +-> revive: the same state in a new cluster
+//! ```
+//!
+//! The nodes notice nothing of it, and it is no part of the trace. Not here: faults of running nodes ([`super::faults`]).
+//! Read next: `copy`, `repair`, `mishaps`, `revival`.
+
+mod copy;
+mod mishaps;
+mod repair;
+mod revival;
+
+use squall_checkers::violation::{Property, Violation};
+use squall_raft::node::Node;
+use squall_raft::store::Options;
+use squall_raft::types::NodeId;
+
+use self::copy::DiskCopy;
+use super::Run;
+use super::clients::subject::Subject;
+use crate::arena::Arena;
+use crate::entropy::v1::mix;
+use crate::world::Status;
+
+/// One of so many starts with an intact disk has a drill.
+const ONE_IN: u64 = 4;
+
+/// The most drills in a run. Each one reads the log about ten times.
+const DRILLS_MAX: u32 = 2;
+
+impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+    /// Perhaps holds a drill with the disk of a node that is about to start.
+    pub(super) fn drill(&mut self, node: NodeId) {
+        let key = mix(self.plan.seed, node.0, self.arena.now(), 0, 0);
+        let is_wanted = self.plan.engine.disk_drills && self.options.checks && self.drills < DRILLS_MAX && self.arena.now() > 0;
+        if !is_wanted || self.arena.status(node) != Some(Status::Down) || !key.is_multiple_of(ONE_IN) && !self.is_damaged(node) {
+            return;
+        }
+        self.drills += 1;
+        let options = Options { initialize: false, ..self.stores[&node] };
+        if let Some(Err(error)) = self.arena.with_disk(node, |disk| drill(&DiskCopy::of(disk, options), key)) {
+            let found = format!("a drill with a copy of the disk of node {node}: {error}");
+            self.judge.violation.get_or_insert_with(|| Violation::new(Property::Recoverability, found));
+        }
+    }
+}
+
+fn drill(crashed: &DiskCopy, key: u64) -> Result<(), String> {
+    let Some(repaired) = repair::judge(crashed.clone())? else { return Ok(()) };
+    if repaired.plan.remedies.is_empty() {
+        revival::judge(crashed.clone(), &repaired.recovered).map_err(|error| format!("in a revival, {error}"))?;
+    }
+    mishaps::judge(repaired.disk, &repaired.recovered, key)
+}
+
+/// Compares two values.
+fn same<T: PartialEq + std::fmt::Debug>(what: &str, found: T, expected: T) -> Result<(), String> {
+    if found == expected { Ok(()) } else { Err(format!("found {found:?} as {what}, expected {expected:?}")) }
+}
