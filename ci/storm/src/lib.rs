@@ -67,7 +67,7 @@ fn storm(arenas: Arenas, base: u64, cpu_max_ns: u64, ended: &Sender<()>) -> Resu
     while cpu_ns() + apart_ns < cpu_max_ns {
         let plan = Arc::new(turns.plan_again(turn, attempt));
         let (name, seed) = (&plan.scenario, plan.seed);
-        let arena = if attempt == 0 { arenas.of_seed(seed) } else { ArenaKind::World };
+        let arena = if attempt == 0 { arenas.of_run(&turns.named(turn).scenario, seed) } else { ArenaKind::World };
         let judged =
             judge(Arc::clone(&plan), &KvSubject, How { arena, ..How::default() }).expect("settings that the engine accepts");
         apart_ns += judged.cpu_ns_apart;

@@ -312,8 +312,9 @@ impl Core {
     fn note_matched(&mut self, answer: Envelope, matched: LogIndex, out: &mut impl Output) {
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(progress) = leader.progress_mut(answer.from.node) else { return };
-        // An acknowledgement without news can still be the answer to a probe, but only within the same session.
-        let answers_probe = answer.session == progress.session && matched == progress.next.prev();
+        // An acknowledgement without news can still be the answer to a probe or a snapshot, but only within the same session.
+        let is_awaited = matched == progress.next.prev() || progress.snapshot().is_some_and(|last| last.index == matched);
+        let answers_probe = answer.session == progress.session && is_awaited;
         if matched > progress.matched || answers_probe {
             progress.appended(matched);
             if matched > self.commit {
@@ -354,6 +355,14 @@ impl Core {
         self.replicate(out);
     }
 
+    /// Returns whether a follower gets a snapshot although it has acknowledged `matched` before. It has lost its state or a payload
+    /// then, and its answers to heartbeats must not end the transfer.
+    fn repairs(&self, follower: NodeId, matched: LogIndex) -> bool {
+        let Role::Leader(leader) = &self.role else { return false };
+        leader.progress(follower).is_some_and(|progress| progress.snapshot().is_some() && matched <= progress.matched)
+            && self.has_snapshot_for(follower)
+    }
+
     pub(super) fn on_heartbeat_ack(
         &mut self,
         now: LocalTime,
@@ -366,7 +375,7 @@ impl Core {
             refuse(Refusal::Malformed, out);
             return;
         }
-        if matched.0 > 0 {
+        if matched.0 > 0 && !self.repairs(answer.from.node, matched) {
             self.note_matched(answer, matched, out);
         }
         let Role::Leader(leader) = &mut self.role else {

@@ -80,7 +80,8 @@ pub enum ChangeError {
     /// Another change is under way, or the leader is new or hands over. Try again later.
     #[error("found another change under way, or a new leader, expected the end of it")]
     UnderWay,
-    /// A later change took the place of this one before its new voters had caught up.
+    /// A later change took the place of this one before its new voters had caught up. They stay members without a vote, also
+    /// those that were renewed.
     #[error("a later change has taken the place of this one")]
     Replaced,
     /// So many voters are silent that the others would be no quorum.
@@ -179,10 +180,10 @@ impl Change {
         let learners = stay(&now.learners).into_iter().chain(self.learners.iter().copied());
         let next = Configuration::from_parts(voters, [], learners)?;
         let next = self.describe(next, now)?;
-        // Renewed members have no vote for a while.
-        let stays = |node: &NodeId| !self.renewed.contains(node);
-        let meanwhile = Configuration { voters: next.voters.iter().copied().filter(stays).collect(), ..next.clone() };
-        if next.has_witnesses() && !(next.can_serve() && meanwhile.can_serve()) {
+        // Renewed members have no vote for a while, and all others keep their present places until then.
+        let stays = |node: &NodeId| !self.renewed.contains(node) || now.is_witness(*node);
+        let meanwhile = Configuration { voters: now.voters.iter().copied().filter(stays).collect(), ..now.clone() };
+        if !next.can_serve() || now.can_serve() && !meanwhile.can_serve() {
             return Err(ChangeError::Witnesses);
         }
         if next == *now { Err(ChangeError::Nothing) } else { Ok(next) }
@@ -274,6 +275,13 @@ mod tests {
             Change::default().without(NodeId(1)).without(NodeId(2)).witness(NodeId(5)).apply_to(&four),
             Err(ChangeError::Witnesses)
         );
+    }
+
+    #[test]
+    fn a_new_voter_does_not_stand_in_for_a_renewed_replica() {
+        let two = Configuration::of_voters([1, 2].map(NodeId)).expect("two voters");
+        let four = Change::default().witness(NodeId(3)).witness(NodeId(4)).apply_to(&two).expect("half of the voters");
+        assert_eq!(Change::default().renewed(NodeId(2)).voter(NodeId(5)).apply_to(&four), Err(ChangeError::Witnesses));
     }
 
     #[test]

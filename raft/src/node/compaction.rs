@@ -44,11 +44,12 @@ impl<S: StateMachine> Node<S> {
     fn purge_to(&self, last: LogId) -> LogIndex {
         let is_damaged = self.core().is_some_and(|core| core.log().is_damaged());
         let is_full = self.running().is_some_and(|running| running.snapshots.lack_room());
-        match self.lacking.snapshots[..] {
-            // The snapshot covers entries that are damaged here.
-            [] if is_damaged || is_full => last.index,
-            [] => LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries)),
-            _ => LogIndex(0),
+        if self.has_member_among(&self.lacking.snapshots) {
+            LogIndex(0)
+        } else if is_damaged || is_full {
+            last.index // The snapshot covers entries that are damaged here.
+        } else {
+            LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries))
         }
     }
 

@@ -37,6 +37,8 @@ impl<S: StateMachine> Node<S> {
 
     /// Handles a client's request, or returns the proposal that it needs.
     fn begin(&mut self, now: LocalTime, id: RequestId, request: Request, out: &mut Effects<Self>) -> Option<Proposal> {
+        // A member of an older release may elect another leader during a lease.
+        let has_leases = !self.has_member_among(&self.lacking.changes);
         let NodePhase::Running(running) = &mut self.phase else {
             out.push(Effect::Reply { to: id, reply: Reply::Refused(Refused::NotReady) });
             return None;
@@ -53,8 +55,7 @@ impl<S: StateMachine> Node<S> {
                 }
                 return None;
             }
-            // A member of an older release may elect another leader during a lease.
-            Request::LeaseQuery { query } if self.lacking.changes.is_empty() => {
+            Request::LeaseQuery { query } if has_leases => {
                 running.waiting.add_query(id, query);
                 self.step(now, core::Input::LeaseRead { ticket: id }, out);
                 return None;

@@ -4,6 +4,7 @@
 
 use super::Node;
 use crate::applier::StateMachine;
+use crate::core::Core;
 use crate::membership::Change;
 use crate::types::NodeId;
 
@@ -58,12 +59,18 @@ impl<S: StateMachine> Node<S> {
         [snapshots, changes, details, witnesses].into_iter().any(|lacking| !lacking.is_empty())
     }
 
+    /// Returns whether one of these nodes is a member, or may still be one by the last committed members.
+    pub(super) fn has_member_among(&self, nodes: &[NodeId]) -> bool {
+        let has = |core: &Core, node| core.membership().contains(node) || core.members_at(core.commit_index()).contains(node);
+        nodes.iter().any(|node| self.core().is_none_or(|core| has(core, *node)))
+    }
+
     /// Adapts a change to the releases of the members.
     ///
     /// # Errors
     /// A member, now or after the change, whose release would not understand the change.
     pub(super) fn adapt(&self, change: Change) -> Result<Change, NodeId> {
-        let Some(members) = self.core().map(crate::core::Core::membership) else { return Ok(change) };
+        let Some(members) = self.core().map(Core::membership) else { return Ok(change) };
         let joins = |node: NodeId| [&change.voters, &change.witnesses, &change.learners].iter().any(|set| set.contains(&node));
         let first = |lacking: &[NodeId]| lacking.iter().copied().find(|node| members.contains(*node) || joins(*node));
         let has_only_roles = first(&self.lacking.details);

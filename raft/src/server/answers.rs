@@ -6,8 +6,11 @@
 //! no room waits in line, and is not in memory meanwhile.
 //!
 //! Answers to commands are made when the commands are applied, even if the client does not read them. Those of one client
-//! may take a quarter of the room. An answer without room is replaced by `Reply::Unknown`, and the client may ask again
+//! may take a quarter of their room. An answer without room is replaced by `Reply::Unknown`, and the client may ask again
 //! with the same number.
+//!
+//! Answers to queries and answers to commands have half of the room each. In one common room, a query could wait for ever for the
+//! room of answers that are queued behind it.
 //!
 //! Not here: the requests of clients ([`super::client_connection`]).
 
@@ -77,7 +80,9 @@ pub(super) struct Taken {
 
 /// Room for the long answers of all clients, in bytes.
 pub(super) struct Room {
-    bytes: Arc<Semaphore>,
+    queries: Arc<Semaphore>,
+    commands: Arc<Semaphore>,
+    /// The size of each half.
     bytes_max: usize,
     /// Longest answer that needs no room, because each client has a buffer for it.
     short_bytes: usize,
@@ -85,11 +90,12 @@ pub(super) struct Room {
 
 impl Room {
     pub(super) fn new(limits: &Limits) -> Self {
-        let bytes_max = limits.answers_bytes_max;
-        Self { bytes: Arc::new(Semaphore::new(bytes_max)), bytes_max, short_bytes: limits.write_bytes }
+        let bytes_max = limits.answers_bytes_max.div_ceil(2);
+        let half = || Arc::new(Semaphore::new(bytes_max));
+        Self { queries: half(), commands: half(), bytes_max, short_bytes: limits.write_bytes }
     }
 
-    /// The room that a long answer needs; `None` for a short one. An answer that is longer than the whole room needs all of it.
+    /// The room that a long answer needs; `None` for a short one. An answer that is longer than its half needs all of it.
     fn needed(&self, reply: &Reply) -> Option<u32> {
         let bytes = bytes_of(reply);
         (bytes > self.short_bytes).then(|| u32::try_from(bytes.min(self.bytes_max)).unwrap_or(u32::MAX))
@@ -105,13 +111,13 @@ impl Room {
     }
 
     fn try_take(&self, bytes: u32) -> Option<Taken> {
-        let among_all = Arc::clone(&self.bytes).try_acquire_many_owned(bytes).ok()?;
+        let among_all = Arc::clone(&self.queries).try_acquire_many_owned(bytes).ok()?;
         Some(Taken { _among_all: among_all, _of_client: None })
     }
 
     /// Waits in line for room. The semaphore is never closed.
     async fn take(&self, bytes: u32) -> Option<Taken> {
-        let among_all = Arc::clone(&self.bytes).acquire_many_owned(bytes).await.ok()?;
+        let among_all = Arc::clone(&self.queries).acquire_many_owned(bytes).await.ok()?;
         Some(Taken { _among_all: among_all, _of_client: None })
     }
 
@@ -120,8 +126,8 @@ impl Room {
         let Some(bytes) = self.needed(&reply) else { return Answer::Reply(reply, None) };
         let of_client = bytes.min(u32::try_from(self.share_bytes()).unwrap_or(u32::MAX));
         let of_client = Arc::clone(share).try_acquire_many_owned(of_client).ok();
-        match of_client.and_then(|of_client| Some(Taken { _of_client: Some(of_client), ..self.try_take(bytes)? })) {
-            Some(room) => Answer::Reply(reply, Some(room)),
+        match of_client.as_ref().and_then(|_| Arc::clone(&self.commands).try_acquire_many_owned(bytes).ok()) {
+            Some(among_all) => Answer::Reply(reply, Some(Taken { _among_all: among_all, _of_client: of_client })),
             None => {
                 add(&counters.answers_without_room, 1);
                 Answer::Reply(Reply::Unknown, None)

@@ -48,8 +48,8 @@ pub struct Limits {
     /// Requests of one client that wait for an answer. The next one is not read before one of them is answered. Default 256.
     pub session_requests_max: usize,
     /// Bytes of all long answers on their way to clients. Answers of at most [`Self::write_bytes`] do not count, because
-    /// each client has one buffer for them. A single answer may be longer than the limit. One client has one answer to a
-    /// query at a time, and a quarter of the limit for answers to commands. Default 64 MiB.
+    /// each client has one buffer for them. Queries and commands have half of the limit each, and a single answer may be longer
+    /// than that. One client has one answer to a query at a time, and a quarter of the half for commands. Default 64 MiB.
     pub answers_bytes_max: usize,
     /// Requests that are handed to the node together. Further ones form the next batch. All other inputs of the node,
     /// heartbeats included, wait for a whole batch. Default 256: larger batches save little more.

@@ -14,6 +14,7 @@ use super::Arena as _;
 use super::madsim::Madsim;
 use crate::entropy::v1::mix;
 use crate::scenario::Capability;
+use crate::scenario::Scenario;
 use crate::world::World;
 
 /// An arena, by name.
@@ -116,7 +117,18 @@ impl Arenas {
         if name == Self::Both.name() { Some(Self::Both) } else { ArenaKind::from_name(name).map(Self::One) }
     }
 
-    /// The arena of the run with this seed.
+    /// The arena of a scenario's run. If every run of it has older members or a tight driver, most have the driver.
+    #[must_use]
+    pub fn of_run(self, scenario: &Scenario, seed: u64) -> ArenaKind {
+        let needs_driver = self == Self::Both && (scenario.engine.older_nodes.low > 0 || scenario.engine.tight_driver.low);
+        match self.of_seed(seed) {
+            ArenaKind::World if needs_driver => ArenaKind::Madsim,
+            ArenaKind::Madsim if needs_driver => ArenaKind::World,
+            arena => arena,
+        }
+    }
+
+    /// The arena of the run with this seed, in any other scenario.
     #[must_use]
     pub fn of_seed(self, seed: u64) -> ArenaKind {
         match self {

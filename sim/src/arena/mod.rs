@@ -77,6 +77,13 @@ pub struct DriverLimits {
     pub is_tight: bool,
 }
 
+impl DriverLimits {
+    /// Returns whether the node at a position runs the first release's network format in a boot.
+    pub(crate) const fn is_older(&self, position: usize, boot: u64) -> bool {
+        position < self.older_nodes && (boot == 1 || self.older_again > 0 && boot.is_multiple_of(self.older_again))
+    }
+}
+
 /// True for an order of an operator whose answer may take long.
 pub(crate) const fn is_patient(request: &Request) -> bool {
     matches!(request, Request::HandOver { .. } | Request::Snapshot | Request::Change(_))

@@ -59,10 +59,19 @@ impl Turns {
     /// If no scenario was chosen.
     #[must_use]
     pub fn plan_again(&self, run: u64, attempt: u64) -> Plan {
+        let Named { name, scenario } = self.named(run);
+        Plan::draw(name, scenario, mix(self.base_seed, run, attempt, 0, 0) >> 16)
+    }
+
+    /// The scenario of a run.
+    ///
+    /// # Panics
+    /// If no scenario was chosen.
+    #[must_use]
+    pub fn named(&self, run: u64) -> &Named {
         let (first, second) = if run.is_multiple_of(2) { (&self.swarms, &self.others) } else { (&self.others, &self.swarms) };
         let scenarios = if first.is_empty() { second } else { first };
         let place = usize::try_from(run / 2).unwrap_or(0) % scenarios.len();
-        let Named { name, scenario } = &scenarios[place];
-        Plan::draw(name, scenario, mix(self.base_seed, run, attempt, 0, 0) >> 16)
+        &scenarios[place]
     }
 }

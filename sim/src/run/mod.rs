@@ -50,6 +50,7 @@ use self::faults::{Calm, Faults};
 use self::finish::Outcome;
 pub use self::judge::Judge;
 use self::judge::marks::Marks;
+use self::judge::releases::Releases;
 use self::live::Live;
 use self::phases::liveness::Tenure;
 use self::phases::renewal::Renewal;
@@ -335,6 +336,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         };
         run.arena.watched(watch);
         run.arena.limit_driver(settings::driver(&run.plan));
+        if A::HAS_CLUSTER_CLIENT {
+            run.judge.releases = Releases::of(settings::driver(&run.plan));
+        }
         run.arena.measure(Message::payload_bytes);
         run.begin(outputs, observer);
         Ok(run)

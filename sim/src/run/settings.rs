@@ -10,6 +10,7 @@ use crate::arena::{DriverLimits, NotBuilt};
 use crate::disk::DiskWeather;
 use crate::network::LinkWeather;
 use crate::plan::{self, Plan};
+use crate::scenario::What;
 use crate::scenario::{Nanos, Range};
 use crate::world::Settings;
 
@@ -93,10 +94,10 @@ pub fn driver(plan: &Plan) -> DriverLimits {
 }
 
 /// True if a client leaves the search for the leader to the driver's client of the whole cluster, where there is one. Permanent faults
-/// may leave a leader without a quorum, which such a client would ask again and again.
+/// other than kills may leave a leader without a quorum, which such a client would ask again and again.
 #[must_use]
 pub fn uses_cluster_client(plan: &Plan, client: u64) -> bool {
-    let is_permanent = |fault: &plan::Fault| fault.ends == plan::Ends::Never;
+    let is_permanent = |fault: &plan::Fault| fault.ends == plan::Ends::Never && !matches!(fault.what, What::Kill(_));
     plan.engine.cluster_clients && client.is_multiple_of(2) && !plan.faults.iter().any(is_permanent)
 }
 

@@ -313,6 +313,7 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         ("cluster_clients", engine.cluster_clients),
         ("database", engine.database),
         ("disk_drills", engine.disk_drills),
+        ("other_reads", engine.other_reads),
         ("tight_driver", engine.tight_driver),
         ("preallocate", engine.preallocate),
     ];

@@ -306,6 +306,15 @@ settings! {
         set(_config): { let _of_the_run = disk_drills; };
     }
 
+    /// True if clients send some reads through the log, and also ask single members for their state and their members.
+    other_reads {
+        said: Range<bool> = Range::fixed(false), [];
+        drawn: bool, [default, skip_serializing_if = "is_off"];
+        draw(pick, engine): pick.setting("other_reads", engine.other_reads);
+        say(other_reads): Range::fixed(other_reads);
+        set(_config): { let _of_the_clients = other_reads; };
+    }
+
     /// The voters without a state machine, which are the last nodes.
     witnesses {
         said: Range<u64> = Range::fixed(0), [];

@@ -321,7 +321,10 @@ impl<E: Env> ClientState<E> {
             let next = lock(&self.route).next(now);
             let at = match next {
                 Next::Ask(at) => at,
-                Next::Wait(_) if self.is_nobody_there() => return Err(Failure::NoMember(self.standing())),
+                Next::Wait(_) if self.is_nobody_there() => {
+                    let standing = self.standing();
+                    return Err(if errand.is_uncertain() { Failure::Unknown(standing) } else { Failure::NoMember(standing) });
+                }
                 Next::Wait(at) => {
                     tokio::select! {
                         biased;

@@ -43,10 +43,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.trace.emit(self.shared.now_ns(), observer, WorldEvent::Booted { node, boot });
         let peers: BTreeMap<NodeId, String> =
             self.hosts.iter().enumerate().map(|(at, host)| (host.id, env::address(at))).collect();
-        let number = u64::from(boot.number.0);
-        let goes_back = |every: u64| every > 0 && number.is_multiple_of(every);
-        let is_older =
-            self.driver.is_some_and(|driver| at < driver.older_nodes && (number == 1 || goes_back(driver.older_again)));
+        let is_older = self.driver.is_some_and(|driver| driver.is_older(at, boot.number.0.into()));
         let host = &mut self.hosts[at];
         (host.status, host.is_older) = (Status::Up, is_older);
         host.server = Arc::default();

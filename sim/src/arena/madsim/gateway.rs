@@ -57,6 +57,8 @@ pub(super) struct Gateway {
 /// Counts of requests.
 #[derive(Default)]
 struct Counts {
+    /// Those whose tasks have not run yet.
+    unsent: AtomicU64,
     unanswered: AtomicU64,
     lost: AtomicU64,
     not_ready: AtomicU64,
@@ -87,9 +89,10 @@ impl Gateway {
         self.counts.not_ready.load(Relaxed)
     }
 
-    /// Waits until the node has read everything that was sent to it. False if that takes too long.
+    /// Waits until the node has read everything that was sent to it. False if that takes too long, or a request is not sent yet.
     pub(super) async fn is_heard(&self) -> bool {
-        self.connection.ask(Request::Members, PROBE_NS).await.is_ok()
+        let is_last = self.counts.unsent.load(Relaxed) == 0;
+        self.connection.ask(Request::Members, PROBE_NS).await.is_ok() && is_last
     }
 
     /// Sends a request. Its answer, if there is one, comes through the journal.
@@ -99,7 +102,9 @@ impl Gateway {
         // asks again.
         let (counts, one) = (Arc::clone(&self.counts), u64::from(!is_patient(&request)));
         counts.unanswered.fetch_add(one, Relaxed);
+        counts.unsent.fetch_add(1, Relaxed);
         self.clients.spawn(async move {
+            counts.unsent.fetch_sub(1, Relaxed);
             let is_command = matches!(request, Request::Command { .. });
             let answer = connection.call(request).await;
             counts.unanswered.fetch_sub(one, Relaxed);

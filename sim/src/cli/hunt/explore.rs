@@ -124,7 +124,7 @@ impl Explorer {
                 return Ok(());
             }
             for arena in ArenaKind::ALL {
-                let jobs: Vec<Job> = jobs.iter().copied().filter(|job| self.arenas.of_seed(job.seed) == arena).collect();
+                let jobs: Vec<Job> = jobs.iter().copied().filter(|job| self.arena_of(*job) == arena).collect();
                 let (scenarios, workers, how) = (&self.scenarios.named, self.workers, How { arena, ..How::default() });
                 let sweep = Sweep { scenarios, jobs: &jobs, workers, how, stop: &self.stop };
                 let ended = sweep.run_into(&Sums::new(scenarios), &KvSubject, self);
@@ -135,6 +135,10 @@ impl Explorer {
                 self.save(&mut parts);
             }
         }
+    }
+
+    fn arena_of(&self, job: Job) -> ArenaKind {
+        self.arenas.of_run(&self.scenarios.named[job.scenario].scenario, job.seed)
     }
 
     /// The rest of the present generation, as far as the budget reaches.
@@ -200,7 +204,7 @@ impl Explorer {
     }
 
     fn command(&self, job: &Job) -> String {
-        self.scenarios.replay(job, self.arenas.of_seed(job.seed))
+        self.scenarios.replay(job, self.arena_of(*job))
     }
 
     /// Adds a run to the sums. Returns false if it was added before, or if the hunt is over.

@@ -308,6 +308,11 @@ impl<S: Subject> Lane<S> {
         let (key, late_duplicate) = (operation.key, operation.late_duplicate.filter(|_| !shared.of_cluster));
         let seen = shared.seen.get(&key).and_then(Option::as_ref);
         let Ask { input, bytes, is_query } = context.subject.ask(operation, seen);
+        let is_other_read = is_query && shared.plan.engine.other_reads && self.cursor.is_multiple_of(3);
+        if is_other_read {
+            context.look_at_member(self.cursor / 3, &bytes);
+        }
+        let is_query = is_query && !(is_other_read && context.subject.applies_queries());
         let needs_session = !is_query && !shared.of_cluster;
         let Some(session) = shared.session.or_else(|| (!needs_session).then_some(SessionId(0))) else {
             self.state = State::Registering(self.attempts_from_now(shared, context));

@@ -10,6 +10,7 @@ pub mod subject;
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use squall_checkers::history::Operation;
 use squall_checkers::model::Model;
 use squall_raft::node::request::{Reply, Request};
@@ -167,6 +168,15 @@ impl Source {
             (_, Some(applied)) => Self::Answered(applied),
             _ => Self::Nowhere,
         }
+    }
+}
+
+impl<S: Subject> ClientContext<'_, S> {
+    /// Asks the member whose turn it is for what it knows by itself. Only judges see the answer.
+    fn look_at_member(&mut self, turn: usize, query: &Bytes) {
+        let Some(to) = self.nodes.get(turn % self.nodes.len().max(1)).copied() else { return };
+        let request = if turn.is_multiple_of(11) { Request::Members } else { Request::LocalQuery { query: query.clone() } };
+        self.wishes.push(ClientAction::Send { to, handle: 0, request });
     }
 }
 

@@ -42,6 +42,11 @@ pub trait Subject: Clone + Send + 'static {
     /// Turns a planned operation into a request. `seen` is the value that this client last read or wrote at that key.
     fn ask(&self, operation: &Operation, seen: Option<&Bytes>) -> Ask<<Self::Model as Model>::Input>;
 
+    /// Returns whether the state machine also answers a query that comes as a command. The default is false.
+    fn applies_queries(&self) -> bool {
+        false
+    }
+
     /// Decodes an answer. `None` if this input cannot get such an answer.
     fn answer(&self, input: &<Self::Model as Model>::Input, bytes: &Bytes) -> Option<<Self::Model as Model>::Output>;
 
@@ -122,6 +127,10 @@ impl Subject for KvSubject {
             Op::Delete => (Input::Delete { key: key.clone() }, KvOperation::Delete { key }),
         };
         Ask { input, bytes: command.encode(), is_query: matches!(operation.op, Op::Get) }
+    }
+
+    fn applies_queries(&self) -> bool {
+        true
     }
 
     fn answer(&self, input: &Input, bytes: &Bytes) -> Option<Output> {

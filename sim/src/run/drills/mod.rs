@@ -53,6 +53,9 @@ fn drill(crashed: &DiskCopy, key: u64) -> Result<(), String> {
     if repaired.plan.remedies.is_empty() {
         revival::judge(crashed.clone(), &repaired.recovered).map_err(|error| format!("in a revival, {error}"))?;
     }
+    // The first start has removed the segments that it took for needless.
+    let again = repaired.disk.clone().start().map_err(|error| format!("a second start refuses the log: {error}"))?;
+    same("the snapshot that the log names at a second start", &again.published, &repaired.recovered.published)?;
     mishaps::judge(repaired.disk, &repaired.recovered, key)
 }
 

@@ -19,11 +19,12 @@
 //! losses that a node cannot notice. Not here: the comparison (`squall_checkers::raft`, `honesty`).
 
 use squall_checkers::raft::{Claim, Refusal as Why};
+use squall_checkers::violation::Property;
 use squall_raft::message::{Body, Message};
-use squall_raft::node::request::Reply;
+use squall_raft::node::request::{Reply, Request};
 use squall_raft::observation::{Refusal, RoleKind};
 
-use super::Judge;
+use super::{Judge, broken};
 use crate::scenario::Mark;
 use crate::world::{ClientId, RequestHandle};
 
@@ -93,6 +94,12 @@ impl Judge {
             self.stability.took(at_ns, node, view.term, from, message);
             self.elections.took(at_ns, node, view.term, from, message);
             self.pipelines.took(node, from, message);
+            self.quorums.took(node, from, message);
+            self.compaction.took(node, message);
+            let boot = u64::from(message.envelope.boot.0);
+            if self.boots.get(super::position(from)) == Some(&boot) {
+                self.releases.took(node, from, boot);
+            }
             if view.role != RoleKind::Leader && self.violation.is_none() {
                 self.violation = self.obligations.follows(node);
             }
@@ -108,8 +115,32 @@ impl Judge {
         self.claimed(at_ns, number, claim);
     }
 
+    /// Notes a request that a node takes.
+    pub(super) fn asked(&mut self, at_ns: u64, node: u64, (client, handle): (ClientId, RequestHandle), request: &Request) {
+        match request {
+            Request::Command { .. } => self.commands.took(at_ns, (node, client, handle)),
+            Request::Query { .. } => {
+                self.reads.took(node, client, handle, self.checker.last_committed());
+                self.reads.needs_round(node, client, handle, self.quorums.round(node));
+            }
+            Request::LeaseQuery { .. } | Request::FollowerQuery { .. } => {
+                self.reads.took(node, client, handle, self.checker.last_committed())
+            }
+            _ => self.operators.took(at_ns, node, request, self.checker.last_applied(node)),
+        }
+    }
+
     /// Judges an answer to a client.
     pub(super) fn replied(&mut self, at: (u64, u64), node: u64, request: (ClientId, RequestHandle), reply: &Reply) {
+        if matches!(reply, Reply::Answered { .. }) && self.reads.is_unconfirmed(node, request.0, request.1) {
+            self.found(broken(
+                Property::Linearizability,
+                node,
+                "answers a read, and no round has confirmed it since its arrival",
+            ));
+        }
+        let refused = self.commands.answered(at.0, (node, request.0, request.1), reply);
+        self.found(refused);
         let due = self.reads.answered(node, request.0, request.1);
         self.claimed(at.0, at.1, of_reply(node, reply, due));
         if request == (ClientId(0), RequestHandle(0))

@@ -1,23 +1,45 @@
-//! A node with a sound disk keeps `trailing_entries` beside its snapshot.
+//! The rules of purges:
 //!
-//! Clients do not notice fewer, but a follower then needs a whole snapshot for a short gap.
+//! * A node with a sound disk keeps `trailing_entries` beside its snapshot. Otherwise a follower needs a whole snapshot for a short gap.
+//! * A node removes no segment that it is reading. Few disks let the removal overtake the read.
+//! * A node never says that it lacks an entry that it has purged. A candidate would take that entry for uncommitted.
+//!
 //! Not here: a log that is purged too little (`run::audits`).
 
-use squall_checkers::violation::{Property, Violation};
+use std::collections::{BTreeMap, BTreeSet};
 
+use squall_checkers::violation::{Property, Violation};
+use squall_raft::message::{Body, Message};
+use squall_raft::process::{DiskOp, FileName};
+use squall_raft::store::format::SegmentId;
+use squall_raft::types::LogId;
+
+use super::broken;
 use crate::plan::Plan;
 
-/// The last snapshot of any node.
+/// The purges of all nodes.
 #[derive(Clone, Debug)]
 pub(super) struct Compaction {
     trailing_entries: u64,
-    /// The node, the time, and the last index.
+    /// The last snapshot of any node: the node, the time, and the last index.
     taken: (u64, u64, u64),
+    /// The last index that each node has purged in its present boot.
+    heads: BTreeMap<u64, u64>,
+    /// Nodes, and entries for which they were asked before any purge of them.
+    asked: BTreeSet<(u64, LogId)>,
+    /// Nodes, and files that they are reading.
+    reads: Vec<(u64, FileName)>,
 }
 
 impl Compaction {
     pub const fn new(plan: &Plan) -> Self {
-        Self { trailing_entries: plan.engine.trailing_entries, taken: (0, 0, 0) }
+        Self {
+            trailing_entries: plan.engine.trailing_entries,
+            taken: (0, 0, 0),
+            heads: BTreeMap::new(),
+            asked: BTreeSet::new(),
+            reads: Vec::new(),
+        }
     }
 
     /// Notes a node's own snapshot. Its purge follows at once.
@@ -25,8 +47,65 @@ impl Compaction {
         self.taken = (node, at_ns, last);
     }
 
+    /// Notes a message that a node takes.
+    #[inline]
+    pub fn took(&mut self, node: u64, message: &Message) {
+        if let Body::RequestEntries { first } = message.body
+            && self.heads.get(&node).is_none_or(|head| *head < first.index.0)
+        {
+            self.asked.insert((node, first));
+        }
+    }
+
+    /// Judges a message that leaves a node.
+    #[inline]
+    pub fn sent(&self, node: u64, message: &Message) -> Option<Box<Violation>> {
+        match message.body {
+            Body::Entries { first, lacks: true, .. } if !self.asked.contains(&(node, first)) => broken(
+                Property::AcknowledgedDurable,
+                node,
+                &format!("says that it lacks entry {first}, and has purged that index"),
+            ),
+            _ => None,
+        }
+    }
+
+    /// Judges a disk operation that begins.
+    #[inline]
+    pub fn disk_began(&mut self, node: u64, what: &DiskOp) -> Option<Box<Violation>> {
+        match what {
+            DiskOp::Read { file, .. } => self.reads.push((node, file.clone())),
+            DiskOp::Remove { file } if self.read_of(node, file).is_some() && SegmentId::parse(file).is_some() => {
+                return broken(Property::Recoverability, node, &format!("removes {}, and is reading it", file.0));
+            }
+            _ => {}
+        }
+        None
+    }
+
+    /// Notes a disk operation that has ended.
+    #[inline]
+    pub fn disk_ended(&mut self, node: u64, what: &DiskOp) {
+        if let DiskOp::Read { file, .. } = what
+            && let Some(at) = self.read_of(node, file)
+        {
+            self.reads.swap_remove(at);
+        }
+    }
+
+    fn read_of(&self, node: u64, file: &FileName) -> Option<usize> {
+        self.reads.iter().position(|(by, read)| *by == node && read == file)
+    }
+
+    /// Forgets a process that ended. Its last purge may be lost.
+    pub fn ended(&mut self, node: u64) {
+        self.heads.remove(&node);
+        self.reads.retain(|(by, _)| *by != node);
+    }
+
     /// Judges a purge of a node with a sound disk. One that follows a leader's snapshot covers more than the node's own.
-    pub fn purged(&self, at_ns: u64, node: u64, through: u64) -> Option<Box<Violation>> {
+    pub fn purged(&mut self, at_ns: u64, node: u64, through: u64) -> Option<Box<Violation>> {
+        self.heads.insert(node, through);
         let (by, taken_ns, last) = self.taken;
         let (kept, expected) = (last.checked_sub(through)?, self.trailing_entries);
         ((by, taken_ns) == (node, at_ns) && kept < expected).then(|| {

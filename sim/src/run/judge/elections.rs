@@ -4,10 +4,11 @@
 //! | --- | --- |
 //! | a node campaigns unasked | It has neither heard a leader nor voted for the shortest election timeout. |
 //! | a node raises its term, with pre-vote on | A majority has granted its pre-vote, or it was told to take over. |
+//! | a candidate campaigns again | Its requests for votes have left it. |
 //! | a node takes over | It has heard no later heartbeat round than that of the order. |
 //! | a node grants a pre-vote, or a vote that is not handed over | It has not restarted for the shortest election timeout. |
 //! | a leader sends a heartbeat, with check-quorum on | It has heard from a majority within the longest election timeout. |
-//! | a leader reads by lease | It has told nobody to take over, and a majority has heard it within the shortest election timeout. |
+//! | a leader reads by lease | It has told nobody to take over. |
 //!
 //! Majorities are judged until the members first change. Spans allow for clocks as in [`super::stability`].
 //! Not here: needless elections beside a leader that works (`stability`).
@@ -16,8 +17,8 @@ use squall_checkers::violation::{Property, Violation};
 use squall_raft::message::{Body, Message};
 use squall_raft::observation::{Observation, RoleKind};
 
-use super::position;
 use super::stability::{longest, shortest};
+use super::{broken, position};
 use crate::plan::Plan;
 
 /// The part of each node in elections.
@@ -41,6 +42,8 @@ struct Voter {
     /// The nodes that granted its last pre-vote.
     granted: Vec<u64>,
     is_handed_over: bool,
+    /// True if it is a candidate whose requests wait for its disk.
+    must_ask: bool,
     /// The term and the round of the latest heartbeat, and of the last order to take over.
     rounds: [(u64, u64); 2],
     /// True if the last request for its vote came after a handover.
@@ -109,6 +112,7 @@ impl Elections {
         let voter = self.voters.get_mut(position(node))?;
         match message.body {
             Body::TakeOver {} => voter.has_given_up_lease = true,
+            Body::RequestVote { .. } | Body::RequestHandedVote { .. } => voter.must_ask = false,
             Body::PreVote { granted: true, .. } if at_ns < voter.grants_from_ns => {
                 return broken(Property::Liveness, node, "grants a pre-vote, and has just restarted");
             }
@@ -143,7 +147,9 @@ impl Elections {
                 (voter.waits_until_ns, voter.is_handed_over) = (at_ns + shortest(self.timeout_min_ns), false)
             }
             Observation::RoleChanged { role, .. } => return self.became(at_ns, node, role),
-            Observation::ReadByLease { .. } => return self.reads_by_lease(at_ns, node),
+            Observation::ReadByLease { .. } if voter.has_given_up_lease => {
+                return broken(Property::Linearizability, node, "relies on its lease, and has told another node to take over");
+            }
             _ => {}
         }
         None
@@ -154,7 +160,11 @@ impl Elections {
         let voter = self.voters.get_mut(position(node))?;
         let granted = std::mem::take(&mut voter.granted).len();
         (voter.since_ns, voter.has_given_up_lease, voter.rounds[0]) = (at_ns, false, (0, 0));
+        let had_to_ask = std::mem::replace(&mut voter.must_ask, role == RoleKind::Candidate);
         match role {
+            RoleKind::PreCandidate | RoleKind::Candidate if had_to_ask && self.needed > 0 => {
+                broken(Property::Liveness, node, "campaigns again, and has asked nobody for a vote")
+            }
             RoleKind::Candidate if voter.is_handed_over => None,
             RoleKind::Candidate if self.has_pre_vote && granted < self.needed => {
                 broken(Property::Liveness, node, "raises its term, and no majority has granted its pre-vote")
@@ -165,24 +175,6 @@ impl Elections {
             RoleKind::Follower | RoleKind::PreCandidate | RoleKind::Candidate | RoleKind::Leader => None,
         }
     }
-
-    fn reads_by_lease(&self, at_ns: u64, node: u64) -> Option<Box<Violation>> {
-        let leader = self.voters.get(position(node))?;
-        let is_recent = |then_ns: &&u64| at_ns.saturating_sub(**then_ns) <= longest(self.timeout_min_ns);
-        let bound = self.voters.iter().filter_map(|voter| voter.heard_ns.get(position(node))).filter(is_recent);
-        if leader.has_given_up_lease {
-            broken(Property::Linearizability, node, "relies on its lease, and has told another node to take over")
-        } else if !is_recent(&&leader.since_ns) && bound.count() < self.needed {
-            broken(Property::Linearizability, node, "relies on its lease, and no majority has heard it for an election timeout")
-        } else {
-            None
-        }
-    }
-}
-
-#[cold]
-fn broken(property: Property, node: u64, what: &str) -> Option<Box<Violation>> {
-    Some(Violation::new(property, format!("node {node} {what}")))
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@
 mod changes;
 mod claims;
 pub mod cluster;
+mod commands;
 mod compaction;
 pub(in crate::run) mod disks;
 mod elections;
@@ -13,7 +14,9 @@ pub(in crate::run) mod marks;
 pub(in crate::run) mod obligations;
 mod operators;
 mod pipelines;
+mod quorums;
 mod reads;
+pub(in crate::run) mod releases;
 mod reports;
 pub(in crate::run) mod shadow;
 mod stability;
@@ -27,7 +30,7 @@ use squall_raft::applier::StateMachine;
 use squall_raft::membership::Configuration;
 use squall_raft::message::{Body, Message, Promise};
 use squall_raft::node::Node;
-use squall_raft::node::request::{Reply, Request};
+use squall_raft::node::request::Reply;
 use squall_raft::observation::{Observation, RoleKind};
 use squall_raft::process::{DiskOp, FileName};
 use squall_raft::store::format::SegmentId;
@@ -41,6 +44,7 @@ use crate::plan::Plan;
 use crate::run::judge::changes::Changes;
 use crate::run::judge::claims::Taken;
 use crate::run::judge::cluster::Cluster;
+use crate::run::judge::commands::Commands;
 use crate::run::judge::compaction::Compaction;
 use crate::run::judge::disks::Disks;
 use crate::run::judge::elections::Elections;
@@ -48,7 +52,9 @@ use crate::run::judge::marks::{End, Marks};
 use crate::run::judge::obligations::Obligations;
 use crate::run::judge::operators::Operators;
 use crate::run::judge::pipelines::Pipelines;
+use crate::run::judge::quorums::Quorums;
 use crate::run::judge::reads::Reads;
+use crate::run::judge::releases::Releases;
 use crate::run::judge::shadow::ShadowLog;
 use crate::run::judge::stability::Stability;
 use crate::scenario::{Event, Mark};
@@ -77,7 +83,7 @@ pub struct Judge {
     /// that its disk had promised.
     pub(in crate::run) doubtful: Vec<(u64, u64, u64)>,
     /// The index at which each command was applied, by session and number. It is kept only if the run keeps its history as text.
-    pub(in crate::run) commands: BTreeMap<(u64, u64), u64>,
+    pub(in crate::run) applied_at: BTreeMap<(u64, u64), u64>,
     /// The highest entry that any node has applied: the time, the node that was first, and the index.
     pub(in crate::run) applied_last: Option<(u64, u64, u64)>,
     /// Nodes whose members may have changed since the last step. Nobody is listed before the first change.
@@ -87,12 +93,16 @@ pub struct Judge {
     pub(in crate::run) saved: Vec<(u64, LogId)>,
     /// Rare events since the last step, with their nodes and times.
     pub(in crate::run) to_audit: Vec<(u64, u64, Observation)>,
+    /// Members of the first release, in an arena that has such.
+    pub(in crate::run) releases: Releases,
     watch: Watch,
     checker: RaftChecker,
     taken: Option<Taken>,
     operators: Operators,
     pipelines: Pipelines,
     reads: Reads,
+    commands: Commands,
+    quorums: Quorums,
     stability: Stability,
     elections: Elections,
     changes: Changes,
@@ -121,7 +131,7 @@ impl Judge {
             halted: Vec::new(),
             recovered: Vec::new(),
             doubtful: Vec::new(),
-            commands: BTreeMap::new(),
+            applied_at: BTreeMap::new(),
             applied_last: None,
             regrouped: Vec::new(),
             has_regrouped: false,
@@ -133,6 +143,9 @@ impl Judge {
             operators: Operators::new(plan),
             pipelines: Pipelines::new(plan),
             reads: Reads::default(),
+            commands: Commands::default(),
+            quorums: Quorums::new(plan),
+            releases: Releases::default(),
             stability: Stability::new(plan),
             elections: Elections::new(plan),
             changes: Changes::new(plan.nodes),
@@ -162,7 +175,8 @@ impl Judge {
         self.checker.know_voters(node, sets.map(ids).collect());
         self.stability.know_members(node, members);
         let apart = self.changes.know_members(node, members);
-        self.violation = self.violation.take().or(apart);
+        let unfit = self.quorums.know_members(node, members);
+        self.found(apart.or(unfit));
     }
 
     /// Notes that a node begins an incarnation, with a disk of its own.
@@ -196,6 +210,7 @@ impl Judge {
     fn lost_track(&mut self, at_ns: u64, node: u64) {
         self.stability.lost_track(node);
         self.elections.lost_track(at_ns, node);
+        self.quorums.lost_track(at_ns, node);
     }
 
     /// Returns whether the members have ever changed.
@@ -243,6 +258,14 @@ impl Judge {
         }
     }
 
+    /// Keeps a violation, if it is the first one.
+    #[inline]
+    fn found(&mut self, violation: Option<Box<Violation>>) {
+        if let Some(violation) = violation {
+            self.violation.get_or_insert(violation);
+        }
+    }
+
     fn happened(&mut self, event: Event, node: u64) {
         if self.watch.triggers {
             self.happened.push((event, node));
@@ -274,6 +297,7 @@ impl Judge {
         self.claimed(at_ns, number, claims::of_message(node, message));
         let broken = self.stability.sent(at_ns, node, message).or_else(|| self.pipelines.sent(node, message));
         let broken = broken.or_else(|| self.elections.sent(at_ns, node, message)).or_else(|| self.reads.sent(node, message));
+        let broken = broken.or_else(|| self.quorums.sent(at_ns, node, message)).or_else(|| self.compaction.sent(node, message));
         if let Some(broken) = broken.or_else(|| self.operators.sent(at_ns, node, message)) {
             self.violation.get_or_insert(broken);
         }
@@ -317,6 +341,8 @@ impl Judge {
         self.operators.ended(node);
         self.stability.ended(node);
         self.reads.ended(node);
+        self.commands.ended(node);
+        self.compaction.ended(node);
         // A crash may take a term that was adopted a moment ago.
         self.taken = self.taken.filter(|taken| taken.by != node);
     }
@@ -345,12 +371,7 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
             // These count even without checks, because a run ends only when every request has its answer.
             WorldEvent::RequestDelivered { client, handle, to, request, .. } => {
                 self.obligations.took_request(to.0, is_patient(request));
-                if is_patient(request) {
-                    self.checked(|judge| judge.operators.took(at_ns, to.0, request, judge.checker.last_applied(to.0)));
-                }
-                if matches!(request, Request::Query { .. } | Request::LeaseQuery { .. } | Request::FollowerQuery { .. }) {
-                    self.checked(|judge| judge.reads.took(to.0, client, handle, judge.checker.last_committed()));
-                }
+                self.checked(|judge| judge.asked(at_ns, to.0, (client, handle), request));
             }
             WorldEvent::Replied { client, handle, from, reply, .. } => {
                 self.obligations.answered(from.0, answers_patient(reply));
@@ -362,6 +383,7 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
             }),
             WorldEvent::Booted { node, boot } => {
                 self.disks.booted(node.0);
+                self.releases.forget(node.0);
                 self.cluster.set_up(node.0, true);
                 if let Some(number) = self.boots.get_mut(position(node.0)) {
                     *number = u64::from(boot.number.0);
@@ -440,6 +462,8 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
 
 impl Judge {
     fn disk_started(&mut self, at_ns: u64, node: u64, what: &DiskOp) {
+        let early = self.compaction.disk_began(node, what);
+        self.found(early);
         if !is_read(what) {
             self.obligations.disk_began(node);
         }
@@ -449,6 +473,7 @@ impl Judge {
     }
 
     fn disk_done(&mut self, (at_ns, number): (u64, u64), node: u64, what: &DiskOp, is_ok: bool, disk: &Disk) {
+        self.compaction.disk_ended(node, what);
         if !is_read(what) {
             self.obligations.disk_ended(node, at_ns);
             self.stability.wrote(at_ns, node);
@@ -487,6 +512,12 @@ const fn is_read(what: &DiskOp) -> bool {
 /// True if a new segment gets its name, and it is not the first one of a log.
 fn is_rotation(what: &DiskOp) -> bool {
     matches!(what, DiskOp::Rename { to, .. } if SegmentId::parse(to).is_some_and(|segment| segment.base.0 > 1))
+}
+
+/// A violation by a node.
+#[cold]
+fn broken(property: Property, node: u64, what: &str) -> Option<Box<Violation>> {
+    Some(Violation::new(property, format!("node {node} {what}")))
 }
 
 fn position(node: u64) -> usize {

@@ -20,6 +20,8 @@ pub(super) struct Reads {
     open: Vec<OpenRead>,
     /// For each node, the boot and the number of its last question for a read index.
     questions: BTreeMap<u64, (BootNumber, u64)>,
+    /// For each node, the term and the round with which it last served reads.
+    served: BTreeMap<u64, (u64, u64)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -28,6 +30,8 @@ struct OpenRead {
     client: ClientId,
     handle: RequestHandle,
     due: u64,
+    /// The term and the round of the node's last heartbeats, if a later round must confirm the read.
+    round: Option<(u64, u64)>,
 }
 
 impl Reads {
@@ -39,8 +43,26 @@ impl Reads {
     /// request only the first copy counts, because its answer may be the first one.
     pub fn took(&mut self, node: u64, client: ClientId, handle: RequestHandle, committed: u64) {
         if handle.0 > 0 && self.position(node, client, handle).is_none() {
-            self.open.push(OpenRead { node, client, handle, due: committed });
+            self.open.push(OpenRead { node, client, handle, due: committed, round: None });
         }
+    }
+
+    /// Demands a later round than this one for a read that was just recorded.
+    pub fn needs_round(&mut self, node: u64, client: ClientId, handle: RequestHandle, round: (u64, u64)) {
+        if let Some(at) = self.position(node, client, handle) {
+            self.open[at].round.get_or_insert(round);
+        }
+    }
+
+    /// Notes the term and the round with which a leader serves reads.
+    pub fn served(&mut self, node: u64, round: (u64, u64)) {
+        self.served.insert(node, round);
+    }
+
+    /// Returns whether a read still lacks its round.
+    pub fn is_unconfirmed(&self, node: u64, client: ClientId, handle: RequestHandle) -> bool {
+        let round = self.position(node, client, handle).and_then(|at| self.open[at].round);
+        round.is_some() && self.served.get(&node).copied() <= round
     }
 
     /// Removes a request that was answered. Returns the entry that the answer must reflect, or 0.

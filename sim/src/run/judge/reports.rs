@@ -19,9 +19,9 @@ impl Judge {
                 let unstable = judge.stability.observed(at_ns, node, observation);
                 let changed = judge.changes.observed(node, observation);
                 let early = judge.elections.observed(at_ns, node, observation);
-                if let Some(broken) = unstable.or(changed).or(early) {
-                    judge.violation.get_or_insert(broken);
-                }
+                let alone = judge.quorums.observed(at_ns, node, observation);
+                let too_new = judge.releases.observed(node, observation);
+                judge.found(unstable.or(changed).or(early).or(alone).or(too_new));
                 if is_rare(observation) {
                     judge.to_audit.push((node, at_ns, *observation));
                 }
@@ -97,7 +97,7 @@ impl Judge {
                     let seen = Seen::SessionApply { node, index: index.0, session: session.0, sequence };
                     self.checked(|judge| judge.see(at_ns, number, &seen));
                     if self.watch.commands {
-                        self.commands.insert((session.0, sequence), index.0);
+                        self.applied_at.insert((session.0, sequence), index.0);
                     }
                 }
                 self.happened(Event::Apply, node);
@@ -107,7 +107,10 @@ impl Judge {
             }
             Observation::LimitBound { limit } => self.checked(|judge| judge.marks.limit_bound(limit)),
             Observation::Refused { reason } => self.checked(|judge| judge.refused(at_ns, number, reason)),
-            Observation::ReadsServed { .. } => self.marked(Mark::ReadConfirmedByRound),
+            Observation::ReadsServed { round, .. } => self.checked(|judge| {
+                judge.marks.hit(Mark::ReadConfirmedByRound);
+                judge.reads.served(node, (judge.quorums.round(node).0, round));
+            }),
             Observation::ForwardSettled { .. } => self.marked(Mark::ForwardSettled),
             Observation::Batched { .. } => self.marked(Mark::ProposalsBatched),
             Observation::Fetched { .. } => self.marked(Mark::EntriesReadBack),

@@ -7,7 +7,7 @@
 //! | --- | --- |
 //! | a leader has lost its quorum | No majority of the other nodes has answered a new heartbeat for the longest election timeout. |
 //! | a disk counts as stalled | It has ended no write for `disk_stall`. |
-//! | a node grants a pre-vote, or adopts a candidate's term | It has not heard its leader for the shortest election timeout. A leader has not heard its quorum for so long. |
+//! | a node grants a pre-vote or a vote, or adopts a candidate's term | It has heard no leader, of whatever term, for the shortest election timeout. A leader has not heard its quorum for so long. |
 //! | a node campaigns because an operator says so | It has neither heard its leader nor restarted for the shortest election timeout. |
 //! | a leader is silent | Never. It sends heartbeats at least once in each interval. |
 //! | a leader goes on without a vote | Its removal is not committed yet. |
@@ -142,12 +142,14 @@ impl Stability {
                 let candidate = known.candidate;
                 let deserted = candidate.and_then(|candidate| known.deserts(at_ns, node, candidate, spans.alive_ns));
                 let heard = candidate.and_then(|_| known.quorum_heard(at_ns, node, spans.alive_ns));
-                known.leader = None;
                 return deserted.or_else(|| {
                     let (candidate, heard) = (candidate?, heard?);
                     let found = format!("node {node} gives way to node {candidate}, and {heard} other nodes answer it");
                     Some(Violation::new(Property::Liveness, found))
                 });
+            }
+            Observation::Voted { candidate, .. } if known.candidate == Some(candidate.0) => {
+                return known.deserts(at_ns, node, candidate.0, spans.alive_ns);
             }
             Observation::RoleChanged { term, role } => {
                 (known.leader, known.beat_ns, known.removed_ns) = (None, None, None);

@@ -255,7 +255,9 @@ fn written<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>) -> Option<St
     let mut places: Vec<(u64, bool, u64, usize)> = Vec::new();
     for (position, (source, operation)) in sources.iter().zip(&operations).enumerate() {
         let place = match *source {
-            Source::Command { session, sequence } => run.judge.commands.get(&(session.0, sequence)).map(|index| (*index, false)),
+            Source::Command { session, sequence } => {
+                run.judge.applied_at.get(&(session.0, sequence)).map(|index| (*index, false))
+            }
             Source::Applied(index) => Some((index.0, false)),
             Source::Answered(index) => Some((index.0, true)),
             Source::Nowhere => None,

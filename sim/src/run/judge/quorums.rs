@@ -1,0 +1,196 @@
+//! Counts each quorum again, by the messages that a node has taken. A wrong count does harm only in a rare partition.
+//!
+//! | step | a quorum of the node's members has |
+//! | --- | --- |
+//! | a node becomes leader | voted for it in this term |
+//! | a leader serves reads | answered their round |
+//! | a leader gives a follower a read index | answered a round that began after the question |
+//! | a leader reads by lease | answered a round that began within the shortest election timeout |
+//!
+//! A new voter must have acknowledged all that is committed. Between a change and the next look at a node, nothing is judged.
+//! Not here: commits, which the checkers compare with the disks; the times of elections ([`super::elections`]).
+
+use std::collections::VecDeque;
+
+use squall_checkers::violation::{Property, Violation};
+use squall_raft::membership::Configuration;
+use squall_raft::message::{Body, Message};
+use squall_raft::observation::{Observation, RoleKind};
+use squall_raft::types::NodeId;
+
+use super::stability::longest;
+use super::{broken, position};
+use crate::plan::Plan;
+use crate::run::settings;
+
+/// The counts of all nodes.
+#[derive(Clone, Debug)]
+pub(super) struct Quorums {
+    nodes: Vec<Count>,
+    /// The longest lease; 0 if nobody reads by lease.
+    lease_ns: u64,
+    has_regrouped: bool,
+}
+
+/// The count of a node in its present role.
+#[derive(Clone, Debug, Default)]
+struct Count {
+    /// `None` if they may have changed since the last look.
+    members: Option<Configuration>,
+    term: u64,
+    leads: bool,
+    committed: u64,
+    /// Its last heartbeat round.
+    round: u64,
+    /// The rounds that may still give a lease, with their beginnings.
+    recent: VecDeque<(u64, u64)>,
+    /// The last time at which the members changed, or the clock could not be followed.
+    since_ns: u64,
+    peers: Vec<Peer>,
+    /// The nodes that the leader's last change must not have made voters.
+    unready: Vec<NodeId>,
+}
+
+/// The messages from one other node.
+#[derive(Clone, Copy, Debug, Default)]
+struct Peer {
+    has_voted: bool,
+    round: u64,
+    matched: u64,
+    /// The number of its last question for a read index, and the leader's round at that time.
+    question: (u64, u64),
+}
+
+impl Count {
+    /// Returns whether the node and some of its peers are certainly no quorum.
+    fn lacks_quorum(&self, node: u64, counts: impl Fn(&Peer) -> bool) -> bool {
+        let counts = |voter: &&NodeId| voter.0 == node || self.peers.get(position(voter.0)).is_some_and(&counts);
+        let lacks = |set: &[NodeId]| !set.is_empty() && set.iter().filter(counts).count() * 2 <= set.len();
+        self.members.as_ref().is_some_and(|members| lacks(members.voters()) || lacks(members.outgoing()))
+    }
+
+    fn begin_role(&mut self, term: u64, leads: bool) {
+        (self.term, self.leads, self.round) = (term, leads, 0);
+        self.peers.fill(Peer::default());
+        self.recent.clear();
+        self.unready.clear();
+    }
+
+    fn change_members(&mut self, at_ns: u64, node: u64) {
+        let before = self.members.take().filter(|_| self.leads);
+        let behind = (1..).zip(&self.peers).filter(|(id, peer)| *id != node && peer.matched < self.committed);
+        let had_no_vote = |id: &NodeId| before.as_ref().is_some_and(|before| !before.is_voter(*id));
+        (self.unready, self.since_ns) = (behind.map(|(id, _)| NodeId(id)).filter(had_no_vote).collect(), at_ns);
+    }
+}
+
+impl Quorums {
+    pub fn new(plan: &Plan) -> Self {
+        let nodes = usize::try_from(plan.nodes).unwrap_or_default();
+        let count = Count { members: settings::members(plan).ok(), peers: vec![Peer::default(); nodes], ..Count::default() };
+        let lease_ns = if plan.engine.lease_reads { longest(plan.engine.election_timeout.low.0) } else { 0 };
+        Self { nodes: vec![count; nodes], lease_ns, has_regrouped: false }
+    }
+
+    /// Judges the members that a node acts by, and counts by them.
+    pub fn know_members(&mut self, node: u64, members: &Configuration) -> Option<Box<Violation>> {
+        let count = self.nodes.get_mut(position(node))?;
+        count.members = Some(members.clone());
+        if let Some(voter) = count.unready.drain(..).find(|id| members.is_voter(*id)) {
+            return broken(Property::Liveness, node, &format!("gives node {voter} a vote, which lacks committed entries"));
+        }
+        if members.voters().iter().filter(|voter| members.is_witness(**voter)).count() * 2 > members.voters().len() {
+            return broken(Property::Liveness, node, "acts by members of whose voters most are witnesses");
+        }
+        None
+    }
+
+    /// Notes a node that was paused, or whose clock has jumped.
+    pub fn lost_track(&mut self, at_ns: u64, node: u64) {
+        self.nodes.get_mut(position(node)).into_iter().for_each(|count| count.since_ns = at_ns);
+    }
+
+    /// The term and the round of a node's last heartbeats.
+    pub fn round(&self, node: u64) -> (u64, u64) {
+        self.nodes.get(position(node)).map_or((0, 0), |count| (count.term, count.round))
+    }
+
+    /// Notes a message that a running node takes.
+    #[inline]
+    pub fn took(&mut self, node: u64, from: u64, message: &Message) {
+        let Some(count) = self.nodes.get_mut(position(node)).filter(|count| count.term == message.envelope.term.0) else {
+            return;
+        };
+        let Some(peer) = count.peers.get_mut(position(from)) else { return };
+        match message.body {
+            Body::Appended { matched } | Body::HeartbeatAck { matched, .. } => {
+                (peer.round, peer.matched) = (peer.round.max(message.envelope.round), peer.matched.max(matched.0));
+            }
+            Body::SnapshotAck { .. } => peer.round = peer.round.max(message.envelope.round),
+            Body::Vote { granted: true } => peer.has_voted = true,
+            Body::RequestReadIndex { number } if number > peer.question.0 => peer.question = (number, count.round),
+            _ => {}
+        }
+    }
+
+    /// Judges a message that leaves a node.
+    #[inline]
+    pub fn sent(&mut self, at_ns: u64, node: u64, message: &Message) -> Option<Box<Violation>> {
+        let count = self.nodes.get_mut(position(node))?;
+        match message.body {
+            Body::Heartbeat { .. } if message.envelope.round > count.round => {
+                count.round = message.envelope.round;
+                count.recent.push_back((count.round, at_ns));
+                while count.recent.pop_front_if(|(_, began_ns)| *began_ns + self.lease_ns < at_ns).is_some() {}
+            }
+            Body::ReadIndex { number, .. } => {
+                let (asked, round) = count.peers.get(position(message.envelope.to.node.0))?.question;
+                if asked == number && count.lacks_quorum(node, |peer| peer.round > round) {
+                    return broken(
+                        Property::Linearizability,
+                        node,
+                        "gives a read index, and no quorum has confirmed it since the question",
+                    );
+                }
+            }
+            _ => {}
+        }
+        None
+    }
+
+    /// Judges what a node reports.
+    #[inline]
+    pub fn observed(&mut self, at_ns: u64, node: u64, observation: &Observation) -> Option<Box<Violation>> {
+        let count = self.nodes.get_mut(position(node))?;
+        match *observation {
+            Observation::Committed { index, .. } => count.committed = index.0,
+            Observation::MembersChanged { .. } => {
+                self.has_regrouped = true;
+                count.change_members(at_ns, node);
+            }
+            Observation::RoleChanged { role: RoleKind::Leader, .. } if count.lacks_quorum(node, |peer| peer.has_voted) => {
+                return broken(Property::ElectionSafety, node, "leads, and no quorum has voted for it");
+            }
+            Observation::RoleChanged { term, role: RoleKind::Leader } => count.begin_role(term.0, true),
+            Observation::RoleChanged { term, .. } | Observation::Recovered { term, .. } => {
+                count.begin_role(term.0, false);
+                count.members.take_if(|_| self.has_regrouped);
+            }
+            Observation::ReadsServed { round, .. } if count.lacks_quorum(node, |peer| peer.round >= round) => {
+                return broken(Property::Linearizability, node, "serves reads, and no quorum has answered their round");
+            }
+            Observation::ReadByLease { .. } if count.since_ns + self.lease_ns < at_ns => {
+                let oldest = count.recent.iter().find(|(_, began_ns)| began_ns + self.lease_ns >= at_ns);
+                if count.lacks_quorum(node, |peer| oldest.is_some_and(|(round, _)| peer.round >= *round)) {
+                    return broken(
+                        Property::Linearizability,
+                        node,
+                        "relies on its lease, and no quorum has answered a recent round",
+                    );
+                }
+            }
+            _ => {}
+        }
+        None
+    }
+}

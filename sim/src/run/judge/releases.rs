@@ -1,0 +1,61 @@
+//! A node that hears a member of the first release does without what that release lacks: purges and leases.
+//!
+//! That member is the present engine behind the first release's network format, so it would come to no harm. The rule is judged
+//! until the members first change. Not here: the format (`arena::madsim`).
+
+use std::collections::BTreeSet;
+
+use squall_checkers::violation::{Property, Violation};
+use squall_raft::observation::Observation;
+
+use super::{broken, position};
+use crate::arena::DriverLimits;
+
+/// The older members that each node has heard.
+#[derive(Clone, Debug, Default)]
+pub(in crate::run) struct Releases {
+    /// `None` if all nodes run the same release.
+    driver: Option<DriverLimits>,
+    /// A node and an older member, both in their present boots.
+    heard: BTreeSet<(u64, u64)>,
+}
+
+impl Releases {
+    pub fn of(driver: DriverLimits) -> Self {
+        Self { driver: (driver.older_nodes > 0).then_some(driver), heard: BTreeSet::new() }
+    }
+
+    /// Notes a message that a node takes from the present boot of another one.
+    #[inline]
+    pub(super) fn took(&mut self, node: u64, from: u64, boot: u64) {
+        if self.driver.is_some_and(|driver| driver.is_older(position(from), boot)) {
+            self.heard.insert((node, from));
+        }
+    }
+
+    /// Judges what a node reports.
+    #[inline]
+    pub(super) fn observed(&mut self, node: u64, observation: &Observation) -> Option<Box<Violation>> {
+        let (property, what) = match observation {
+            Observation::Purged { .. } => (Property::Liveness, "purges its log"),
+            Observation::ReadByLease { .. } => (Property::Linearizability, "relies on its lease"),
+            // A leader's snapshot leaves no choice.
+            Observation::LogReplaced { .. } => {
+                self.forget(node);
+                return None;
+            }
+            Observation::MembersChanged { .. } => {
+                *self = Self::default();
+                return None;
+            }
+            _ => return None,
+        };
+        let (_, older) = self.heard.iter().find(|(by, _)| *by == node)?;
+        broken(property, node, &format!("{what}, and knows that node {older} runs the first release"))
+    }
+
+    /// Forgets what a node has heard and said.
+    pub(super) fn forget(&mut self, node: u64) {
+        self.heard.retain(|(by, from)| *by != node && *from != node);
+    }
+}
