@@ -51,7 +51,7 @@ pub trait StateMachine: Clone {
     /// before. The default is `None`: the state machine has no snapshots, so its node keeps the whole log.
     ///
     /// The node takes a [view](Self::view) first and asks that, while later commands are applied. A state that fits in memory
-    /// twice can be one part.
+    /// twice can be one part. The node drops the snapshot if a later part is `None`, or if a part has 1 GiB or more.
     fn save(&self, from: Option<&[u8]>) -> Option<Part> {
         let _ = from;
         None

@@ -12,7 +12,7 @@ use super::session::Sessions;
 use super::{Applier, StateMachine};
 use crate::config::Limits;
 use crate::digest::Digest;
-use crate::store::snapshot::SnapshotFault;
+use crate::store::snapshot::{RECORD_BYTES_MAX, SnapshotFault};
 use crate::types::{Incarnation, LogIndex, SessionId};
 
 /// The length at which a part of many small values ends.
@@ -117,6 +117,7 @@ enum Next {
     Machine(Option<Bytes>),
     Digest,
     Nothing,
+    Failed,
 }
 
 impl<S: StateMachine> Saving<S> {
@@ -150,6 +151,17 @@ impl<S: StateMachine> Saving<S> {
         })
     }
 
+    /// Returns whether the state machine has refused a part, or made one that is too long to be read. The parts then end early.
+    #[must_use]
+    pub const fn has_failed(&self) -> bool {
+        matches!(self.next, Next::Failed)
+    }
+
+    fn fail<T>(&mut self) -> Option<T> {
+        self.next = Next::Failed;
+        None
+    }
+
     /// The next part in two pieces, so that a long one is not copied.
     pub(crate) fn next_pieces(&mut self) -> Option<(Vec<u8>, Bytes)> {
         let short = |part| Some((part, Bytes::new()));
@@ -161,6 +173,7 @@ impl<S: StateMachine> Saving<S> {
         }
         match mem::replace(&mut self.next, Next::Nothing) {
             Next::Time | Next::Nothing => None,
+            Next::Failed => self.fail(),
             Next::Witness(since) => {
                 self.next = Next::Digest;
                 short(part_of_witness(since))
@@ -171,8 +184,8 @@ impl<S: StateMachine> Saving<S> {
                 short(part)
             }
             Next::Machine(from) => {
-                // A state machine that refuses halfway leaves a snapshot without an end, which nobody accepts.
-                let Part { bytes, next } = self.applier.machine.save(from.as_deref())?;
+                let part = self.applier.machine.save(from.as_deref()).filter(|part| part.bytes.len() < RECORD_BYTES_MAX);
+                let Some(Part { bytes, next }) = part else { return self.fail() };
                 self.next = next.map_or(Next::Digest, |next| Next::Machine(Some(next)));
                 Some((vec![MACHINE], bytes))
             }

@@ -25,12 +25,14 @@ impl Core {
     /// Returns the first broken invariant in words. It takes time for each entry.
     pub(crate) fn audit(&self) -> Result<(), String> {
         self.log.audit()?;
+        ensure!(self.log.last().term <= self.hard.term, "found entry {} at a node of term {}", self.log.last(), self.hard.term);
         self.audit_writes()?;
         self.audit_members()?;
         match &self.role {
             Role::Leader(leader) => self.audit_leader(leader),
             Role::PreCandidate(_) | Role::Candidate(_) => {
                 ensure!(self.members.may_need(self.config.me.node, self.commit), "found a candidate without a vote");
+                ensure!(!self.log.has_lost_members(), "found a candidate that may not know its members");
                 ensure!(!self.lacks_state(), "found a candidate that has lost its state");
                 Ok(())
             }

@@ -107,6 +107,9 @@ impl Core {
 
     /// The leader's side.
     pub(super) fn on_request_read_index(&mut self, now: LocalTime, asked: Envelope, number: u64, out: &mut impl Output) {
+        if self.is_witness() {
+            return; // It commits nothing, and counts its time in office by rounds. The reads wait for its successor.
+        }
         let Role::Leader(leader) = &mut self.role else { return };
         if self.asked.questions.len() >= self.config.limits.pending_reads_max as usize {
             // The follower asks again.

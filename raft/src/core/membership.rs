@@ -219,7 +219,28 @@ impl Core {
         if to.voters().len() - silent.len() < quorum::majority(to.voters().len()) {
             return Err(ChangeError::Silent(silent));
         }
+        // A new leader counts everybody as heard, though its predecessor may be dead.
+        let is_unheard = |node: &&NodeId| leader.progress(**node).is_some_and(|progress| progress.matched == LogIndex(0));
+        #[cfg(feature = "mutants")]
+        let is_unheard = |node: &&NodeId| is_unheard(node) && self.config.bug != Some(crate::mutants::Mutant::M01);
+        let mut step = self.membership().clone();
+        while step != to {
+            step = step.step_towards(&to);
+            if let Some(silent) = self.blocked_by(&step, is_silent) {
+                return Err(ChangeError::Silent(silent));
+            }
+            if self.blocked_by(&step, |node| is_silent(node) || is_unheard(node)).is_some() {
+                return Err(ChangeError::UnderWay);
+            }
+        }
         Ok(to)
+    }
+
+    /// The absent voters, if a step of a change cannot be committed without them. New voters get their vote only when they answer.
+    fn blocked_by(&self, step: &Configuration, is_absent: impl Fn(&&NodeId) -> bool) -> Option<Vec<NodeId>> {
+        let is_missed = |node: &NodeId| step.is_voter(*node) && !self.membership().lacks_voter(*node, step) && is_absent(&node);
+        let (absent, present): (Vec<NodeId>, Vec<NodeId>) = step.members().into_iter().partition(is_missed);
+        (!quorum::elects(step, &present)).then_some(absent)
     }
 
     /// True if the leader has committed an entry of its own term. Only then it knows of all changes that may be committed.
@@ -262,26 +283,19 @@ impl Core {
         let next = match &leader.plan {
             _ if members.is_joint() => Some(members.without_outgoing()),
             Some(Plan { to, .. }) => {
-                let is_as_planned =
-                    |node: &NodeId| members.contains(*node) && members.incarnation(*node) == to.incarnation(*node);
-                let is_new = |node: &&NodeId| !members.is_voter(**node) || !is_as_planned(node);
-                let newcomers = to.voters().iter().filter(|node| **node != self.config.me.node && is_new(node));
-                let newcomers: Vec<NodeId> = newcomers.copied().collect();
+                let next = members.step_towards(to);
                 let has_caught_up = |node: &NodeId| leader.progress(*node).is_some_and(|progress| progress.matched >= commit);
-                // Each voter that begins a new incarnation loses its vote in a step of its own, so that quorums overlap.
-                let renewed = newcomers.iter().find(|node| members.is_voter(**node));
-                if let Some(node) = renewed {
-                    Some(members.with_learners(&[*node], to))
-                } else if !newcomers.iter().all(is_as_planned) {
-                    Some(members.with_learners(&newcomers, to))
-                } else if newcomers.iter().all(has_caught_up) {
-                    let next = members.towards(to);
-                    #[cfg(feature = "mutants")]
-                    let next = if self.config.bug == Some(crate::mutants::Mutant::M03) { to.clone() } else { next };
-                    Some(next)
-                } else {
+                let mut promoted = next.voters().iter().filter(|node| **node != self.config.me.node && !members.is_voter(**node));
+                if !promoted.all(has_caught_up) {
                     return;
                 }
+                #[cfg(feature = "mutants")]
+                let next = if self.config.bug == Some(crate::mutants::Mutant::M03) && next == members.towards(to) {
+                    to.clone()
+                } else {
+                    next
+                };
+                Some(next)
             }
             #[cfg(feature = "mutants")]
             None if self.config.bug == Some(crate::mutants::Mutant::M10) => None,

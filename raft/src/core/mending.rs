@@ -74,7 +74,9 @@ impl Core {
 
     /// Returns whether the log is damaged and nobody has helped for long. A single voter has nobody to wait for.
     pub(super) fn seeks_in_vain(&self) -> bool {
-        self.membership().voters().len() > 1 && self.mending.as_ref().is_some_and(|mending| mending.in_vain > PATIENCE)
+        let members = self.membership();
+        let has_others = members.voters().iter().chain(members.outgoing()).any(|voter| *voter != self.config.me.node);
+        has_others && self.mending.as_ref().is_some_and(|mending| mending.in_vain > PATIENCE)
     }
 
     /// The last entry up to `end` that this node may acknowledge. It has the identifiers of all of them.

@@ -75,6 +75,8 @@ struct Shipment {
     /// The number of answered heartbeats after which the parts under way count as lost. It doubles with each loss, because a part
     /// takes long on a slow link.
     patience: u32,
+    /// The answers to heartbeats that may still come without a new request for this snapshot; 0 if the follower did not ask for it.
+    asked_for: u32,
 }
 
 impl Shipment {
@@ -89,6 +91,7 @@ impl Shipment {
             is_reading: false,
             heartbeats: 0,
             patience: PATIENCE.0,
+            asked_for: 0,
         }
     }
 
@@ -161,6 +164,28 @@ impl Progress {
         self.mode = Mode::Snapshot(Shipment::new(last));
     }
 
+    /// Begins to feed a snapshot to a follower that asks for it, because it has lost its state or a payload.
+    pub(super) fn begin_repair(&mut self, last: LogId) {
+        self.feed_snapshot(last);
+        self.mode = Mode::Snapshot(Shipment { asked_for: PATIENCE.0, ..Shipment::new(last) });
+    }
+
+    /// Notes that the follower still asks for the snapshot that repairs it.
+    pub(super) const fn asks_again(&mut self) {
+        if let Mode::Snapshot(Shipment { asked_for: asked_for @ 1.., .. }) = &mut self.mode {
+            *asked_for = PATIENCE.0;
+        }
+    }
+
+    /// Counts an answer to a heartbeat, and returns whether a repair goes on. Such a follower has all entries that the snapshot
+    /// covers, so its answer would end the transfer. That is right once it asks no more, or the snapshot cannot be read.
+    #[inline]
+    pub(super) const fn goes_on_with_repair(&mut self) -> bool {
+        let Mode::Snapshot(Shipment { asked_for: asked_for @ 1.., .. }) = &mut self.mode else { return false };
+        *asked_for -= 1;
+        true
+    }
+
     /// Takes the next part of the snapshot that must be read, if there is one.
     pub fn take_wanted_part(&mut self) -> Option<(LogId, u64)> {
         let Mode::Snapshot(shipment) = &mut self.mode else { return None };
@@ -177,6 +202,8 @@ impl Progress {
             && shipment.last == last
         {
             shipment.room_bytes = bytes;
+            // The first part has arrived. If it was sent again, the follower's disk was the cause, and no slow link.
+            shipment.patience = (shipment.patience / 2).max(PATIENCE.0);
         }
     }
 
@@ -339,6 +366,21 @@ mod tests {
 
     const fn room(appends_max: u32) -> Room {
         Room { appends_max, bytes_max: 1_000 }
+    }
+
+    #[test]
+    fn a_repair_ends_if_the_follower_asks_no_more_or_the_snapshot_cannot_be_read() {
+        let (mut progress, last) = (replicating(), LogId::new(1, 3));
+        progress.begin_repair(last);
+        for _ in 0..20 {
+            assert!(progress.goes_on_with_repair());
+            progress.asks_again();
+        }
+        let mut unreadable = progress.clone();
+        assert_eq!((0..20).filter(|_| progress.goes_on_with_repair()).count(), 4);
+        unreadable.feed_snapshot(last);
+        unreadable.asks_again();
+        assert!(!unreadable.goes_on_with_repair());
     }
 
     fn replicating() -> Progress {

@@ -355,11 +355,10 @@ impl Core {
         self.replicate(out);
     }
 
-    /// Returns whether a follower gets a snapshot although it has acknowledged `matched` before. It has lost its state or a payload
-    /// then, and its answers to heartbeats must not end the transfer.
-    fn repairs(&self, follower: NodeId, matched: LogIndex) -> bool {
-        let Role::Leader(leader) = &self.role else { return false };
-        leader.progress(follower).is_some_and(|progress| progress.snapshot().is_some() && matched <= progress.matched)
+    /// Returns whether an answer to a heartbeat has no news, and comes from a follower that a snapshot must still repair.
+    fn repairs(&mut self, follower: NodeId, matched: LogIndex) -> bool {
+        let Role::Leader(leader) = &mut self.role else { return false };
+        leader.progress_mut(follower).is_some_and(|progress| progress.goes_on_with_repair() && matched <= progress.matched)
             && self.has_snapshot_for(follower)
     }
 

@@ -276,7 +276,7 @@ impl Core {
         if damaged && progress.snapshot().is_none() {
             // The follower lacks a committed entry.
             if newest.index >= last.index {
-                progress.feed_snapshot(newest);
+                progress.begin_repair(newest);
                 self.replicate(out);
             } else {
                 out.push(Effect::SnapshotDamaged { last: newest });
@@ -284,7 +284,7 @@ impl Core {
             return;
         }
         if damaged && last.term == Term(0) {
-            return; // The follower asked again while a snapshot is on its way.
+            return progress.asks_again();
         }
         let is_present = answer.session == progress.session && progress.snapshot() == Some(last);
         if is_present && damaged {

@@ -299,6 +299,7 @@ impl LogView {
             self.cache.forget(index, bytes);
         }
         while self.lost.pop_if(|lost| *lost > last).is_some() {}
+        self.lost_members.retain(|lost| *lost <= last);
         self.cache.truncate(last);
         let len = self.position(last).map_or(0, |position| position + 1);
         self.slots.truncate(len);

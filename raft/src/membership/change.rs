@@ -285,6 +285,14 @@ mod tests {
     }
 
     #[test]
+    fn a_renewed_voter_loses_its_vote_first_also_if_it_stays_a_learner() {
+        let change = Change::default().renewed(NodeId(3)).learner(NodeId(3)).without(NodeId(2));
+        let to = change.apply_to(&three()).expect("one voter is left");
+        let first = three().step_towards(&to);
+        assert_eq!((first.voters(), first.step_towards(&to)), (&[1, 2].map(NodeId)[..], to));
+    }
+
+    #[test]
     fn each_mistake_has_its_error() {
         let refused = |change: Change| change.apply_to(&three()).expect_err("a mistake");
         let change = Change::default;

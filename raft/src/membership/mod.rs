@@ -233,6 +233,27 @@ impl Configuration {
         same_roles && (self.has_only_roles() || self.details == other.details)
     }
 
+    /// Returns whether a member of another configuration has no vote here, or has it in another incarnation.
+    pub(crate) fn lacks_voter(&self, node: NodeId, of: &Self) -> bool {
+        !self.is_voter(node) || self.incarnation(node) != of.incarnation(node)
+    }
+
+    /// The next step of a change. New voters become learners first.
+    pub(crate) fn step_towards(&self, to: &Self) -> Self {
+        let newcomers: Vec<NodeId> = to.voters.iter().copied().filter(|node| self.lacks_voter(*node, to)).collect();
+        let learns = |node: &NodeId| self.contains(*node) && self.incarnation(*node) == to.incarnation(*node);
+        if self.is_joint() {
+            self.without_outgoing()
+        } else if let Some(renewed) = self.voters.iter().find(|node| to.contains(**node) && self.lacks_voter(**node, to)) {
+            // Each voter that begins a new incarnation loses its vote in a step of its own, so that quorums overlap.
+            self.with_learners(&[*renewed], to)
+        } else if newcomers.iter().all(learns) {
+            self.towards(to)
+        } else {
+            self.with_learners(&newcomers, to)
+        }
+    }
+
     /// The next step towards another configuration: that one if at most one voter differs, or both sets of voters.
     ///
     /// Two sets of voters have no place for a voter that shall become a learner. The next leader would take it for one that leaves. So
@@ -263,7 +284,7 @@ impl Configuration {
     }
 
     /// The same voters, but those that begin a new incarnation, and more learners as another configuration describes them.
-    pub(crate) fn with_learners(&self, more: &[NodeId], to: &Self) -> Self {
+    fn with_learners(&self, more: &[NodeId], to: &Self) -> Self {
         let voters: Vec<NodeId> = self.voters.iter().copied().filter(|node| !more.contains(node)).collect();
         let learners: BTreeSet<NodeId> = self.learners.iter().chain(more).copied().collect();
         let next = Self { voters, learners: learners.into_iter().collect(), ..self.clone() };

@@ -2,12 +2,14 @@
 //!
 //! Not here: limits that bind while the node works ([`crate::limit`]).
 
+use super::applying::Pace;
 use super::{Node, Running};
 use crate::applier::{Applier, StateMachine};
 use crate::core::audit::ensure;
 use crate::core::role::Role;
 use crate::process::FileName;
 use crate::store::names::Owner;
+use crate::store::snapshot::SnapshotHeader;
 
 /// The numbers of clients and messages that wait in a node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -52,12 +54,31 @@ impl<S: StateMachine> Node<S> {
         }
         // Beside those that are retained, one may wait for the next, and each follower may be getting an old one.
         let retained = self.config.raft.snapshots.retained as usize;
-        let kept = running.snapshots.kept_up_to(core.durable_log().index);
+        let kept = running.snapshots.kept_up_to(running.settled());
         let kept_max = retained.saturating_add(1 + core.shipments().count());
         ensure!(
             kept <= kept_max || core.lacks_state() || running.snapshots.is_restoring(),
             "found {kept} snapshots on the disk, expected at most {kept_max}"
         );
+        for (to, last, _) in core.shipments().filter(|(to, _, bytes)| *bytes > 0 && !core.membership().is_witness(*to)) {
+            ensure!(
+                running.snapshots.len_of(last).is_some(),
+                "found the snapshot up to {last} removed, and node {to} is getting it"
+            );
+        }
+        let named = SnapshotHeader::decode(&running.snapshots.newest()).map(|header| header.last.index).unwrap_or_default();
+        ensure!(
+            named >= core.log().head().index || core.lacks_state(),
+            "found a purge that names the snapshot up to index {named}"
+        );
+        if let Role::Leader(leader) = core.role()
+            && self.pace == Pace::Simulated
+            && applied >= leader.term_start
+        {
+            let (found, most) =
+                (leader.uncommitted_bytes + core.unapplied_bytes(), self.config.raft.limits.uncommitted_bytes_max);
+            ensure!(found <= most, "found {found} bytes of commands that are not applied, expected at most {most}");
+        }
         let keeps_state = core.is_witness() && running.is_other_kind() && core.present_members().0 < applied;
         ensure!(!keeps_state, "found a witness with a state machine");
         let (forwards, forwards_max) = (running.waiting.forwards(), running.forwards_max);

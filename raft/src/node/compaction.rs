@@ -178,10 +178,16 @@ impl<S: StateMachine> Running<S> {
         !self.core.lacks_state() && !self.snapshots.is_restoring()
     }
 
+    /// The last entry that is both durable here and committed. Behind it, the log may contradict a leader's snapshot.
+    pub(super) fn settled(&self) -> LogIndex {
+        self.core.durable_log().index.min(self.core.commit_index())
+    }
+
     /// Removes the snapshots that newer ones replace. One that is being sent stays until the next call.
     fn remove_old_snapshots(&mut self, config: &Config) {
+        let settled = self.settled();
         let Self { core, snapshots, .. } = self;
         let retained = usize::try_from(config.snapshots.retained).unwrap_or(usize::MAX);
-        snapshots.retain(retained, core.durable_log().index, |last| core.is_sending(last));
+        snapshots.retain(retained, settled, |last| core.is_sending(last));
     }
 }

@@ -414,7 +414,7 @@ impl<S: StateMachine> Snapshots<S> {
 
     fn piece_written(&mut self, config: &NodeConfig<S>, is_ok: bool) -> Option<News<S>> {
         let draft = self.draft.as_mut()?;
-        if !is_ok {
+        if !is_ok || matches!(&draft.source, Source::State(saving, _) if saving.has_failed()) {
             return Some(self.give_up());
         }
         let Source::Leader(arriving) = &mut draft.source else { return None };
@@ -484,6 +484,11 @@ impl<S: StateMachine> Snapshots<S> {
     /// Ends the draft: it is durable, and a state machine was restored from it.
     fn restored(&mut self, config: &NodeConfig<S>, (header, applier): Restored<S>) -> Option<News<S>> {
         let Source::Leader(arriving) = self.draft.take()?.source else { return None };
+        // A damaged snapshot may be newer, and would be retained in the place of this one.
+        if let Some(damaged) = self.damaged.take_if(|damaged| *damaged > header.last) {
+            self.kept.retain(|(last, _)| *last != damaged);
+            self.garbage.push(file_name(damaged));
+        }
         self.due = due_behind(config, header.last.index);
         self.reserve.want();
         Some(News::Restored(applier, header, arriving.asked))
@@ -537,10 +542,10 @@ impl<S: StateMachine> Snapshots<S> {
         self.garbage.len()
     }
 
-    /// Removes old snapshots, except those that are being sent. The newest `count` stay. Only those up to `durable` are
-    /// counted: a crash may take the end of the log, and the others cover more than the rest of it.
-    pub fn retain(&mut self, count: usize, durable: LogIndex, is_being_sent: impl Fn(LogId) -> bool) {
-        let counted = self.kept_up_to(durable);
+    /// Removes old snapshots, except those that are being sent. The newest `count` stay. Only those up to `settled` are
+    /// counted, because the log that a crash leaves may not fit the others.
+    pub fn retain(&mut self, count: usize, settled: LogIndex, is_being_sent: impl Fn(LogId) -> bool) {
+        let counted = self.kept_up_to(settled);
         let old = self.kept.drain(..counted.saturating_sub(count));
         let (sent, gone): (Files, Files) = old.partition(|(last, _)| is_being_sent(*last));
         self.garbage.extend(gone.into_iter().map(|(last, _)| file_name(last)));

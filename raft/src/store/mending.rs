@@ -37,6 +37,8 @@ pub(super) struct Mending {
     known: BTreeMap<LogIndex, Entry>,
     /// True if the payloads do not suffice, or the disk refused.
     waits: bool,
+    /// True if a write has failed. A segment that reads whole may then not be durable.
+    has_failed: bool,
     state: State,
 }
 
@@ -45,8 +47,8 @@ enum State {
     #[default]
     Idle,
     Works(Box<Work>),
-    /// Removes a file that could not be finished.
-    Cleans,
+    /// Removes a file that could not be finished. Then these entries are reported as still damaged.
+    Cleans(Vec<StoredEntry>),
 }
 
 /// A segment that is being written again.
@@ -109,6 +111,7 @@ impl Mending {
                 Some(place) if place.segment == newest => return Next::Close,
                 Some(place) => {
                     let mut work = Work::on(place.segment, index);
+                    work.writes = self.has_failed.then(VecDeque::new);
                     let read = work.read(PIECE_BYTES);
                     self.state = State::Works(Box::new(work));
                     return Next::Do(read);
@@ -121,7 +124,11 @@ impl Mending {
     /// Takes the end of an operation. Returns the next one, or entries: with the payloads that are on the disk again, or without
     /// payloads if they stand in the way.
     pub(super) fn done(&mut self, result: Result<DiskReply, DiskError>, places: &Places) -> Result<DiskOp, Vec<StoredEntry>> {
-        let State::Works(mut work) = std::mem::take(&mut self.state) else { return Err(Vec::new()) };
+        let mut work = match std::mem::take(&mut self.state) {
+            State::Works(work) => work,
+            State::Cleans(damaged) => return Err(damaged),
+            State::Idle => return Err(Vec::new()),
+        };
         let was_read = matches!(result, Ok(DiskReply::Bytes(_)));
         let next = match result {
             Ok(DiskReply::Bytes(bytes)) => work.take(&bytes, &self.known, places),
@@ -140,15 +147,13 @@ impl Mending {
             }
             Err(Hopeless) => {
                 self.waits = true;
-                if was_read {
-                    // Without a missing payload, the damage lies elsewhere, and no payload will help.
-                    let first = self.known.get(&work.index).map(|entry| entry.id).filter(|_| work.missing.is_empty());
-                    return Err(work.missing.into_iter().chain(first).map(|id| StoredEntry { id, payload: None }).collect());
+                // Without a missing payload, the disk has failed or the damage lies elsewhere. No payload will help then.
+                let first = self.known.get(&work.index).map(|entry| entry.id).filter(|_| work.missing.is_empty());
+                let damaged = work.missing.into_iter().chain(first).map(|id| StoredEntry { id, payload: None }).collect();
+                if was_read || work.writes.is_none() {
+                    return Err(damaged);
                 }
-                if work.writes.is_none() {
-                    return Err(Vec::new());
-                }
-                self.state = State::Cleans;
+                (self.state, self.has_failed) = (State::Cleans(damaged), true);
                 Ok(DiskOp::Remove { file: work.segment.unfinished_name() })
             }
         }

@@ -39,7 +39,7 @@ const VERSION: u64 = 1;
 const RECORD_HEADER_BYTES: usize = 8;
 
 /// The longest record that is read. A longer length is damaged.
-const RECORD_BYTES_MAX: usize = 1 << 30;
+pub(crate) const RECORD_BYTES_MAX: usize = 1 << 30;
 
 /// The facts about a snapshot that its first record holds.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -230,3 +230,22 @@ fn a_change_that_makes_no_sense_is_refused_with_the_reason() {
     assert_eq!(change(&mut group, none().without(node(2))), Reply::NotChanged(silent), "only one of two would be left");
     assert!(matches!(change(&mut group, none().without(node(3))), Reply::Changed { .. }), "nobody waits for the dead");
 }
+
+#[test]
+fn a_change_is_refused_if_one_of_its_steps_needs_a_silent_member() {
+    let mut group = three();
+    group.is_down[1] = true;
+    pass(&mut group, 20);
+    let both = Change::default().learner(node(2)).learner(node(3));
+    assert_eq!(change(&mut group, both), Reply::NotChanged(ChangeError::Silent(vec![node(2)])));
+    write(&mut group, 2, b"-two-");
+}
+
+#[test]
+fn a_new_leader_does_not_count_on_its_dead_predecessor() {
+    let mut group = three();
+    group.is_down[0] = true;
+    let other = if group.leader(99) == Some(1) { node(3) } else { node(2) };
+    assert_eq!(change(&mut group, Change::default().without(other)), Reply::NotChanged(ChangeError::UnderWay));
+    write(&mut group, 2, b"-two-");
+}

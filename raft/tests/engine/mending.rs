@@ -164,3 +164,16 @@ fn a_member_asks_for_a_snapshot_if_repairs_do_not_help() {
     // The leader tries to take one. This state machine has none.
     assert!(group.members[0].observed.iter().any(|seen| matches!(seen, Observation::SnapshotDropped { .. })));
 }
+
+#[test]
+fn a_follower_without_room_for_a_repair_asks_for_a_snapshot() {
+    let mut group = settled();
+    group.rot(1, b"-second-");
+    group.restart(1);
+    // The next segment fits, and a copy of the damaged one does not.
+    group.members[1].room = group.members[1].used() * 5 / 2;
+    (0..20).for_each(|_| group.tick());
+    assert_eq!((group.members[1].halted, group.lost(1)), (None, vec![4]));
+    let has_tried = group.members[0].observed.iter().any(|seen| matches!(seen, Observation::SnapshotDropped { .. }));
+    assert!(has_tried, "the leader was asked, though its state machine has no snapshots");
+}

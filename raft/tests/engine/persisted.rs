@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use squall_raft::applier::StateMachine;
 use squall_raft::applier::snapshot::{Part, RestoreError};
-use squall_raft::node::request::{Reply, Request};
+use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::types::{ClusterId, LogIndex, SessionId};
 
 use crate::member::Event::Applied;
@@ -19,13 +19,23 @@ type Disk = Arc<Mutex<Option<(Vec<u8>, Vec<u8>)>>>;
 struct Kept {
     disk: Disk,
     state: Vec<u8>,
+    saves: Saves,
+}
+
+#[derive(Clone, Copy, Default)]
+enum Saves {
+    #[default]
+    All,
+    Nothing,
+    OnlyFirstPart,
+    TooMuch,
 }
 
 impl Kept {
     /// Opens the state machine that has this disk.
     fn open(disk: &Disk) -> Self {
         let state = disk.lock().expect("no panic").as_ref().map(|(state, _)| state.clone()).unwrap_or_default();
-        Self { disk: Arc::clone(disk), state }
+        Self { disk: Arc::clone(disk), state, saves: Saves::All }
     }
 }
 
@@ -43,8 +53,15 @@ impl StateMachine for Kept {
         self.state.len() as u64
     }
 
-    fn save(&self, _: Option<&[u8]>) -> Option<Part> {
-        Some(Part { bytes: Bytes::copy_from_slice(&self.state), next: None })
+    fn save(&self, from: Option<&[u8]>) -> Option<Part> {
+        let bytes = Bytes::copy_from_slice(&self.state);
+        match self.saves {
+            Saves::All => Some(Part { bytes, next: None }),
+            Saves::Nothing => None,
+            Saves::OnlyFirstPart => from.is_none().then_some(Part { bytes, next: Some(Bytes::new()) }),
+            // Nobody touches these pages, so they take no memory.
+            Saves::TooMuch => Some(Part { bytes: vec![0; 1 << 30].into(), next: None }),
+        }
     }
 
     fn restore(&mut self, part: &[u8]) -> Result<(), RestoreError> {
@@ -127,4 +144,28 @@ fn a_state_that_does_not_fit_is_replaced_by_the_nodes_own_snapshot() {
         Reply::Answered { applied: LogIndex(1), output: Bytes::new() }
     );
     assert_eq!(restart(&mut one), [Applied(5), Applied(6)]);
+}
+
+#[test]
+fn a_snapshot_that_nobody_could_restore_costs_no_entry() {
+    for saves in [Saves::OnlyFirstPart, Saves::TooMuch] {
+        let mut one = Member::new(1, 1, Kept { saves, ..Kept::default() });
+        one.lead();
+        assert_eq!(one.answers(Request::Snapshot), Reply::Refused(Refused::NoSnapshot));
+        assert_eq!(one.node.core().expect("it runs").log().head().index, LogIndex(0));
+        assert!(one.files.keys().all(|name| !name.0.starts_with("snap-")));
+    }
+}
+
+#[test]
+fn a_database_without_snapshots_never_replaces_the_log() {
+    let mut one = Member::new(1, 1, Kept { saves: Saves::Nothing, ..Kept::default() });
+    one.lead();
+    let earlier = one.files.clone();
+    one.answers(Request::Register);
+    assert_eq!(one.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(2) });
+    one.files = earlier;
+    one.restart();
+    let log = one.node.core().expect("it runs").log();
+    assert_eq!((log.head().index, log.last().index), (LogIndex(0), LogIndex(1)));
 }

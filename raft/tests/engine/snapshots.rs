@@ -488,3 +488,37 @@ fn commands_that_a_snapshot_has_replaced_wait_no_more() {
     }
     assert_eq!(member.node.audit_idle(), Ok(()));
 }
+
+#[test]
+fn an_older_node_that_is_no_member_stops_no_purge() {
+    let mut member = leader();
+    member.node.meet(NodeId(9), false);
+    member.answers(Request::Snapshot);
+    assert_eq!(member.node.core().expect("it runs").log().head().index, LogIndex(3));
+}
+
+#[test]
+fn a_leaders_snapshot_takes_the_place_of_a_newer_damaged_one() {
+    let (last, id) = (LogId::new(1, 4), LogId::new(5, 5));
+    let all = of_three(GOLDEN, last);
+    let whole = Body::Snapshot { part: Box::new(SnapshotPart { last, file_bytes: all.len() as u64, offset: 0, bytes: all }) };
+    let send = |member: &mut Member<Kv>, body| {
+        member.input(Input::Message { from: NodeId(2), message: Message { body, ..part(last, 0, 0, b"") } });
+        member.disk_works();
+    };
+    let mut member = Member::new(1, 3, Kv::default());
+    member.config.raft.snapshots.trailing_entries = 9;
+    member.restart();
+    send(&mut member, whole.clone());
+    send(&mut member, Body::Append { prev: last, entries: [Entry { id, payload: Payload::Noop }].into(), commit: id.index });
+    assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: id.index });
+    let name = snapshots(&member).pop().expect("it is kept");
+    member.files.get_mut(&name).expect("it is there")[70] ^= 1;
+    member.restart();
+    assert!(member.node.core().expect("it runs").lacks_state());
+
+    send(&mut member, Body::Heartbeat { commit: id.index });
+    send(&mut member, whole);
+    member.restart();
+    assert_eq!(member.node.applied(), last.index);
+}

@@ -125,3 +125,24 @@ fn a_witness_needs_an_empty_folder_to_become_a_replica() {
     let members = group.members[0].node.core().expect("it runs").membership();
     assert!(!members.is_voter(NodeId(4)), "it never catches up");
 }
+
+#[test]
+fn reads_at_a_replica_do_not_use_up_the_term_of_a_witness() {
+    let mut group = with_witness();
+    group.is_down[1] = true;
+    write(&mut group, 0, 1, b"-one-");
+    (group.is_down[0], group.is_down[1]) = (true, false);
+    group.hears = |body| !matches!(body, Body::TakeOver {});
+    let leads = |group: &Group| matches!(group.members[WITNESS].node.core().expect("it runs").role(), Role::Leader(_));
+    for _ in 0..99 {
+        if !leads(&group) {
+            group.tick();
+        }
+    }
+    for id in 100..200 {
+        group.members[1].ask(id, Request::FollowerQuery { query: Default::default() });
+        group.deliver();
+    }
+    group.tick();
+    assert!(leads(&group));
+}

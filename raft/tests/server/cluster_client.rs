@@ -211,3 +211,27 @@ async fn what_a_failure_says_about_the_effect_is_true() {
     drop(raw);
     no_task_is_left().await;
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_command_without_an_answer_stays_unknown_if_a_stranger_takes_the_address() {
+    let pretender = Pretender::begin().await;
+    let client = ClusterClient::with_connections(env(), [pretender.options()]).within(Duration::from_secs(3_600));
+    let asked = tokio::spawn(async move { client.command(append("name")).await });
+    let mut raw = pretender.welcome().await;
+    let (id, _) = hear_request(&mut raw).await;
+    reply(&mut raw, id, &Reply::Registered { session: SessionId(1) }).await;
+    hear_request(&mut raw).await;
+    drop(raw);
+    let answer_as_stranger = async {
+        loop {
+            reply(&mut pretender.accept().await, 1, &Reply::Unknown).await;
+        }
+    };
+    let failure = tokio::select! {
+        biased;
+        ended = in_time("a failure", asked) => ended.unwrap().unwrap_err(),
+        never = answer_as_stranger => never,
+    };
+    assert!(matches!(failure, Failure::Unknown(_)), "{failure:?}");
+    no_task_is_left().await;
+}

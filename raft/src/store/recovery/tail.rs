@@ -58,11 +58,12 @@ impl Tail {
         if self.at == reader.offset() {
             self.written_by = reader.written_by(bytes);
         }
-        if let Some(last) = last_nonzero(bytes) {
+        let last = last_nonzero(bytes);
+        if let Some(last) = last {
             self.end = self.at + last as u64 + 1;
         }
         let skipped = usize::try_from(self.behind.saturating_sub(self.at)).unwrap_or(usize::MAX).min(bytes.len());
-        self.is_followed = self.is_followed_by(reader, &bytes[skipped..]);
+        self.is_followed = last.is_some() && self.is_followed_by(reader, &bytes[skipped..]);
         let says = if self.is_followed { Says::Followed } else { Says::Nothing };
         self.at += bytes.len() as u64;
         says
@@ -81,7 +82,8 @@ impl Tail {
 /// Position of the last byte that is not zero. Most of these bytes were never written, so zeros are skipped in blocks.
 pub(in crate::store) fn last_nonzero(bytes: &[u8]) -> Option<usize> {
     const BLOCK: usize = 4096;
-    let block = bytes.chunks(BLOCK).rposition(|block| block.iter().fold(0, |any, byte| any | byte) != 0)?;
+    static ZEROS: [u8; BLOCK] = [0; BLOCK];
+    let block = bytes.chunks(BLOCK).rposition(|block| *block != ZEROS[..block.len()])?;
     let start = block * BLOCK;
     let within = bytes[start..].iter().take(BLOCK).rposition(|byte| *byte != 0)?;
     Some(start + within)
