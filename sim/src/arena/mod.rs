@@ -84,6 +84,14 @@ impl DriverLimits {
     }
 }
 
+/// The port on which every node listens.
+const PORT: u16 = 7000;
+
+/// A machine's address with the port.
+pub(crate) fn address(machine: usize) -> String {
+    format!("10.0.0.{}:{PORT}", machine + 1)
+}
+
 /// True for an order of an operator whose answer may take long.
 pub(crate) const fn is_patient(request: &Request) -> bool {
     matches!(request, Request::HandOver { .. } | Request::Snapshot | Request::Change(_))

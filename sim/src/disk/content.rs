@@ -119,6 +119,11 @@ impl Content {
             })
     }
 
+    /// Returns whether nothing was ever written from an offset on.
+    pub(super) fn is_unwritten_from(&self, offset: u64) -> bool {
+        offset >= (self.pages.len() * PAGE + self.last.len()) as u64
+    }
+
     /// The length without the zeros at the end.
     #[must_use]
     pub fn data_len(&self) -> u64 {

@@ -324,6 +324,6 @@ impl Device {
 }
 
 #[inline]
-fn draw(key: u64, stamp: Stamp, sector: u64, field: Field) -> u64 {
+pub(super) fn draw(key: u64, stamp: Stamp, sector: u64, field: Field) -> u64 {
     mix(key, u64::from(stamp.boot), stamp.ordinal, sector, field as u64)
 }

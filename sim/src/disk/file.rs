@@ -286,7 +286,14 @@ impl File {
     /// Reads the medium with all pending edits applied.
     pub(super) fn read(&self, offset: u64, len: u64) -> Bytes {
         let len = len.min(self.len.saturating_sub(offset));
-        let mut buffer = vec![0; usize::try_from(len).expect("files are shorter than 1 GiB")];
+        let len = usize::try_from(len).expect("files are shorter than 1 GiB");
+        if self.edits.is_empty()
+            && self.media.is_unwritten_from(offset)
+            && let Some(zeros) = super::zeros::shared(len)
+        {
+            return zeros;
+        }
+        let mut buffer = vec![0; len];
         self.media.read(offset, &mut buffer);
         for edit in &self.edits {
             edit.what.overlay(offset, &mut buffer);

@@ -24,6 +24,7 @@ mod order;
 mod power;
 #[cfg(test)]
 mod tests;
+pub(crate) mod zeros;
 
 use squall_raft::process::{DiskError, DiskOp, DiskReply, FileName};
 
@@ -130,6 +131,11 @@ impl Disk {
             DiskOp::Allocate { file, len } | DiskOp::Truncate { file, len } => self.check_room(file, *len),
             _ => Ok(()),
         }
+    }
+
+    /// Cuts the power of a disk without a device. The key draws what survives.
+    pub(crate) fn cut_power(&mut self, key: u64) {
+        self.lose_power(key, &|stamp, sector, field| device::draw(key, stamp, sector, field));
     }
 
     /// A copy that is never full.

@@ -51,7 +51,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         for node in nodes.into_iter().map(NodeId) {
             let audit = |process: &Node<S::Machine>| {
                 process.audit()?;
-                process.core().map_or(Ok(()), |core| self.audit_matched(node, core))
+                process.core().map_or(Ok(()), |core| self.audit_matched(node, core).and_then(|()| self.audit_covered(node, core)))
             };
             if let Some(Err(error)) = self.arena.with_process(node, audit) {
                 self.found_in(node, &error);
@@ -108,6 +108,17 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             }
         }
         Ok(())
+    }
+
+    /// A node keeps a snapshot of its purged entries, even one that it could not read. Only a database may stand in for it.
+    fn audit_covered(&self, node: NodeId, core: &Core) -> Result<(), String> {
+        let head = core.log().head().index;
+        let covers = |file: &FileName| matches!(Owner::of(file), Owner::Snapshot(last) if last.index >= head);
+        let may_lack = head.0 == 0 || self.plan.engine.database || self.judge.disks.was_damaged(node.0);
+        if may_lack || self.arena.with_disk(node, |disk| disk.names().any(covers)) != Some(false) {
+            return Ok(());
+        }
+        Err(format!("found the log purged up to index {head}, and no snapshot of that on the disk"))
     }
 
     /// Judges how much of its log a node keeps, at the instant when it has taken a snapshot up to `last`.

@@ -314,6 +314,7 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         ("database", engine.database),
         ("disk_drills", engine.disk_drills),
         ("other_reads", engine.other_reads),
+        ("addresses", engine.addresses),
         ("tight_driver", engine.tight_driver),
         ("preallocate", engine.preallocate),
     ];

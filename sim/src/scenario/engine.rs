@@ -315,6 +315,15 @@ settings! {
         set(_config): { let _of_the_clients = other_reads; };
     }
 
+    /// True if a drawn change of the members also writes the address of one member into the log.
+    addresses {
+        said: Range<bool> = Range::fixed(false), [];
+        drawn: bool, [default, skip_serializing_if = "is_off"];
+        draw(pick, engine): pick.setting("addresses", engine.addresses);
+        say(addresses): Range::fixed(addresses);
+        set(_config): { let _of_the_operators = addresses; };
+    }
+
     /// The voters without a state machine, which are the last nodes.
     witnesses {
         said: Range<u64> = Range::fixed(0), [];

@@ -7,6 +7,11 @@
 
 use squall_raft::hash_encoding::Sink;
 
+use crate::disk::zeros;
+
+/// From this length on, a string of zeros is folded by its length alone.
+const LONG_BYTES: usize = 256 << 10;
+
 const K0: u64 = 0x9e37_79b9_7f4a_7c15;
 const K1: u64 = 0xd6e8_feb8_6659_fd93;
 const K2: u64 = 0xa076_1d64_78bd_642f;
@@ -95,6 +100,9 @@ impl Sink for Fold {
         let Some(last) = value.last_chunk() else {
             return self.short(value);
         };
+        if value.len() >= LONG_BYTES && zeros::are_all(value) {
+            return;
+        }
         let (blocks, rest) = value.as_chunks();
         blocks.iter().for_each(|block| self.block(block));
         if !rest.is_empty() {

@@ -20,25 +20,12 @@ use super::alarms::{AlarmId, Bell};
 use super::journal::Entry;
 use super::shared::Shared;
 use super::stream::Stream;
+pub(super) use crate::arena::address;
 use crate::disk::device::Completed;
 use crate::entropy::v1::mix;
 
-/// The port on which every node listens.
-const PORT: u16 = 7000;
-
 /// The shortest sleep that madsim allows. A shorter latency of the disk is added to the next operation.
 const SLEEP_MIN_NS: u64 = 1_000_000;
-
-/// A machine's address with the port.
-pub(super) fn address(machine: usize) -> String {
-    format!("{}:{PORT}", ip(machine))
-}
-
-/// A machine's address without the port.
-pub(super) fn ip(machine: usize) -> std::net::IpAddr {
-    let last = u8::try_from(machine + 1).unwrap_or(u8::MAX);
-    std::net::Ipv4Addr::new(10, 0, 0, last).into()
-}
 
 fn machine_at(ip: std::net::IpAddr) -> usize {
     match ip {
@@ -238,6 +225,11 @@ impl env::Listener for Incoming {
     fn address(&self) -> String {
         address(self.env.machine)
     }
+}
+
+/// A machine's address without the port.
+pub(super) fn ip(machine: usize) -> std::net::IpAddr {
+    address(machine).parse::<SocketAddr>().expect("a cluster has a handful of machines").ip()
 }
 
 /// A task of madsim.

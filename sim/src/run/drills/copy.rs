@@ -59,6 +59,22 @@ impl DiskCopy {
         Ok(recovered)
     }
 
+    /// Recovers the log up to the change with this number, and cuts the power before that change is synced.
+    pub fn start_until(&mut self, mut changes: u64, key: u64) {
+        self.stamp.boot += 1;
+        let mut ops = Vec::new();
+        let mut wal = Wal::boot(self.options, BootNumber(self.stamp.boot), &mut ops);
+        while changes > 0 && !ops.is_empty() {
+            let (op, mut what) = ops.remove(0);
+            changes -= u64::from(matches!(what, DiskOp::Write { .. } | DiskOp::WriteSync { .. } | DiskOp::Rename { .. }));
+            if let (0, DiskOp::WriteSync { file, offset, bytes }) = (changes, what.clone()) {
+                what = DiskOp::Write { file, offset, bytes };
+            }
+            wal.disk_done(op, self.execute(&what), &mut ops);
+        }
+        self.disk.cut_power(key);
+    }
+
     /// Executes operations until the store has none left. Returns its last event.
     fn work(&mut self, wal: &mut Wal, ops: &mut Vec<(OpId, DiskOp)>) -> Result<Option<StoreEvent>, StoreError> {
         let (mut queue, mut last) = (VecDeque::new(), None);

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!  copy -+-> repair and start ---> a mishap ---> start, and repair: the same log, or a refusal
+//!        +-> starts that lose power, one after the other: the same log
 //!        +-> revive: the same state in a new cluster
 //! ```
 //!
@@ -15,21 +16,24 @@ mod revival;
 
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::node::Node;
-use squall_raft::store::Options;
+use squall_raft::store::{Options, Recovered};
 use squall_raft::types::NodeId;
 
 use self::copy::DiskCopy;
 use super::Run;
 use super::clients::subject::Subject;
 use crate::arena::Arena;
-use crate::entropy::v1::mix;
+use crate::entropy::v1::{between, mix};
 use crate::world::Status;
 
 /// One of so many starts with an intact disk has a drill.
 const ONE_IN: u64 = 4;
 
-/// The most drills in a run. Each one reads the log about ten times.
+/// The most drills in a run. Each one reads the log about twenty times.
 const DRILLS_MAX: u32 = 2;
+
+/// The starts in a row that lose power.
+const INTERRUPTIONS: u64 = 8;
 
 impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     /// Perhaps holds a drill with the disk of a node that is about to start.
@@ -50,6 +54,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 
 fn drill(crashed: &DiskCopy, key: u64) -> Result<(), String> {
     let Some(repaired) = repair::judge(crashed.clone())? else { return Ok(()) };
+    if crashed.disk.is_intact() {
+        interrupt_starts(crashed.clone(), key).map_err(|error| format!("after starts that lost power, {error}"))?;
+    }
     if repaired.plan.remedies.is_empty() {
         revival::judge(crashed.clone(), &repaired.recovered).map_err(|error| format!("in a revival, {error}"))?;
     }
@@ -57,6 +64,18 @@ fn drill(crashed: &DiskCopy, key: u64) -> Result<(), String> {
     let again = repaired.disk.clone().start().map_err(|error| format!("a second start refuses the log: {error}"))?;
     same("the snapshot that the log names at a second start", &again.published, &repaired.recovered.published)?;
     mishaps::judge(repaired.disk, &repaired.recovered, key)
+}
+
+/// Starts that lose power while they write must leave the log as one whole start does.
+fn interrupt_starts(mut disk: DiskCopy, key: u64) -> Result<(), String> {
+    disk.disk.cut_power(key);
+    let Ok(expected) = disk.clone().start() else { return Ok(()) };
+    for number in 0..INTERRUPTIONS {
+        disk.start_until(between(mix(key, number, 0, 1, 0), 1, 4), mix(key, number, 0, 2, 0));
+    }
+    let found = disk.start().map_err(|error| format!("a start refuses the log: {error}"))?;
+    let facts = |recovered: &Recovered| (recovered.hard_state, recovered.log.last(), recovered.log.is_damaged());
+    same("term and vote, the last entry and whether there is damage", facts(&found), facts(&expected))
 }
 
 /// Compares two values.

@@ -94,7 +94,7 @@ impl Judge {
             self.stability.took(at_ns, node, view.term, from, message);
             self.elections.took(at_ns, node, view.term, from, message);
             self.pipelines.took(node, from, message);
-            self.quorums.took(node, from, message);
+            self.quorums.took(at_ns, node, from, message);
             self.compaction.took(node, message);
             let boot = u64::from(message.envelope.boot.0);
             if self.boots.get(super::position(from)) == Some(&boot) {
@@ -117,6 +117,9 @@ impl Judge {
 
     /// Notes a request that a node takes.
     pub(super) fn asked(&mut self, at_ns: u64, node: u64, (client, handle): (ClientId, RequestHandle), request: &Request) {
+        if (client, handle) == (ClientId(0), RequestHandle(0)) {
+            self.operators.asked(at_ns, node, request);
+        }
         match request {
             Request::Command { .. } => self.commands.took(at_ns, (node, client, handle)),
             Request::Query { .. } => {
@@ -144,7 +147,7 @@ impl Judge {
         let due = self.reads.answered(node, request.0, request.1);
         self.claimed(at.0, at.1, of_reply(node, reply, due));
         if request == (ClientId(0), RequestHandle(0))
-            && let Some(broken) = self.operators.answered(node, reply)
+            && let Some(broken) = self.operators.refused_late(at.0, node, reply).or_else(|| self.operators.answered(node, reply))
         {
             self.violation.get_or_insert(broken);
         }

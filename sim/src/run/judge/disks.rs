@@ -159,8 +159,12 @@ impl Disks {
 
     /// Returns whether the node has no reason to doubt its disk.
     pub fn is_sound(&self, node: u64) -> bool {
-        let notes = self.nodes.get(super::position(node)).copied().unwrap_or_default();
-        !self.went_wrong(node) && !notes.wrote_astray && !notes.was_broken
+        !self.went_wrong(node) && !self.was_damaged(node)
+    }
+
+    /// Returns whether the media may ever have lacked promised data.
+    pub fn was_damaged(&self, node: u64) -> bool {
+        self.nodes.get(super::position(node)).is_some_and(|notes| notes.wrote_astray || notes.was_broken)
     }
 
     /// Records that a node gave up. Returns the facts that may justify it.

@@ -7,7 +7,6 @@
 //! | a candidate campaigns again | Its requests for votes have left it. |
 //! | a node takes over | It has heard no later heartbeat round than that of the order. |
 //! | a node grants a pre-vote, or a vote that is not handed over | It has not restarted for the shortest election timeout. |
-//! | a leader sends a heartbeat, with check-quorum on | It has heard from a majority within the longest election timeout. |
 //! | a leader reads by lease | It has told nobody to take over. |
 //!
 //! Majorities are judged until the members first change. Spans allow for clocks as in [`super::stability`].
@@ -17,7 +16,7 @@ use squall_checkers::violation::{Property, Violation};
 use squall_raft::message::{Body, Message};
 use squall_raft::observation::{Observation, RoleKind};
 
-use super::stability::{longest, shortest};
+use super::stability::shortest;
 use super::{broken, position};
 use crate::plan::Plan;
 
@@ -29,8 +28,6 @@ pub(super) struct Elections {
     needed: usize,
     has_pre_vote: bool,
     timeout_min_ns: u64,
-    /// The longest time for which a leader may go on without a majority.
-    alone_ns: u64,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -49,45 +46,35 @@ struct Voter {
     /// True if the last request for its vote came after a handover.
     is_asked_by_successor: bool,
     has_given_up_lease: bool,
-    /// The time of its election, or the last time at which its clock could not be followed.
-    since_ns: u64,
-    /// For each node, the time at which this one last took a message from it.
-    heard_ns: Vec<u64>,
 }
 
 impl Elections {
     pub fn new(plan: &Plan) -> Self {
         let (engine, nodes) = (&plan.engine, usize::try_from(plan.nodes).unwrap_or_default());
-        let alone_ns = longest(engine.election_timeout.high.0.saturating_add(engine.heartbeat.0.saturating_mul(3)));
         Self {
-            voters: vec![Voter { heard_ns: vec![0; nodes], ..Voter::default() }; nodes],
+            voters: vec![Voter::default(); nodes],
             needed: nodes / 2,
             has_pre_vote: engine.pre_vote,
             timeout_min_ns: engine.election_timeout.low.0,
-            alone_ns: if engine.check_quorum { alone_ns } else { u64::MAX },
         }
     }
 
     /// Notes that a node takes part again. It may have forgotten a leader that relies on it.
     pub fn restarted(&mut self, at_ns: u64, node: u64) {
         let Some(voter) = self.voters.get_mut(position(node)) else { return };
-        let (heard_ns, grants_from_ns) = (std::mem::take(&mut voter.heard_ns), at_ns + shortest(self.timeout_min_ns));
-        *voter = Voter { grants_from_ns, heard_ns, ..Voter::default() };
+        *voter = Voter { grants_from_ns: at_ns + shortest(self.timeout_min_ns), ..Voter::default() };
     }
 
     /// Forgets all times of a node that was paused, or whose clock has jumped.
-    pub fn lost_track(&mut self, at_ns: u64, node: u64) {
+    pub fn lost_track(&mut self, node: u64) {
         let Some(voter) = self.voters.get_mut(position(node)) else { return };
-        (voter.waits_until_ns, voter.grants_from_ns, voter.since_ns) = (0, 0, at_ns);
+        (voter.waits_until_ns, voter.grants_from_ns) = (0, 0);
     }
 
     /// Notes a message that a running node of the term `term` takes.
     #[inline]
     pub fn took(&mut self, at_ns: u64, node: u64, term: u64, from: u64, message: &Message) {
         let Some(voter) = self.voters.get_mut(position(node)) else { return };
-        if let Some(heard_ns) = voter.heard_ns.get_mut(position(from)) {
-            *heard_ns = at_ns;
-        }
         let round = (message.envelope.term.0, message.envelope.round);
         match message.body {
             _ if round.0 < term => {}
@@ -115,12 +102,6 @@ impl Elections {
             Body::RequestVote { .. } | Body::RequestHandedVote { .. } => voter.must_ask = false,
             Body::PreVote { granted: true, .. } if at_ns < voter.grants_from_ns => {
                 return broken(Property::Liveness, node, "grants a pre-vote, and has just restarted");
-            }
-            Body::Heartbeat { .. } if at_ns.saturating_sub(voter.since_ns) > self.alone_ns => {
-                let heard = voter.heard_ns.iter().filter(|heard_ns| at_ns.saturating_sub(**heard_ns) <= self.alone_ns);
-                if heard.count() < self.needed {
-                    return broken(Property::Liveness, node, "leads on, and has heard no majority for an election timeout");
-                }
             }
             _ => {}
         }
@@ -159,7 +140,7 @@ impl Elections {
     fn became(&mut self, at_ns: u64, node: u64, role: RoleKind) -> Option<Box<Violation>> {
         let voter = self.voters.get_mut(position(node))?;
         let granted = std::mem::take(&mut voter.granted).len();
-        (voter.since_ns, voter.has_given_up_lease, voter.rounds[0]) = (at_ns, false, (0, 0));
+        (voter.has_given_up_lease, voter.rounds[0]) = (false, (0, 0));
         let had_to_ask = std::mem::replace(&mut voter.must_ask, role == RoleKind::Candidate);
         match role {
             RoleKind::PreCandidate | RoleKind::Candidate if had_to_ask && self.needed > 0 => {
@@ -240,14 +221,9 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_and_its_lease_need_a_majority() {
+    fn a_lease_ends_with_the_order_to_take_over() {
         let (mut elections, read) = (elections(), Observation::ReadByLease { index: LogIndex(1) });
-        for follower in [2, 3] {
-            assert!(!allows(&elections, 900, read) && elections.sent(900 * MS, 1, &message(2, HEARTBEAT)).is_some());
-            elections.took(850 * MS, follower, 4, 1, &message(1, HEARTBEAT));
-            elections.took(860 * MS, 1, 4, follower, &message(1, Body::Appended { matched: LogIndex(1) }));
-        }
-        assert!(allows(&elections, 900, read) && elections.sent(900 * MS, 1, &message(2, HEARTBEAT)).is_none());
+        assert!(allows(&elections, 900, read));
         elections.sent(900 * MS, 1, &message(2, Body::TakeOver {}));
         assert!(!allows(&elections, 900, read));
     }

@@ -209,7 +209,7 @@ impl Judge {
     /// Forgets the times of a node that was paused, or whose clock has jumped.
     fn lost_track(&mut self, at_ns: u64, node: u64) {
         self.stability.lost_track(node);
-        self.elections.lost_track(at_ns, node);
+        self.elections.lost_track(node);
         self.quorums.lost_track(at_ns, node);
     }
 

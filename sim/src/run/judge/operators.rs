@@ -5,9 +5,11 @@
 //! events, so they find nothing in an arena that does not report requests. Not here: orders that are never answered
 //! ([`super::obligations`]).
 
+use std::collections::BTreeMap;
+
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::message::{Body, Message};
-use squall_raft::node::request::{Reply, Request};
+use squall_raft::node::request::{Refused, Reply, Request};
 
 use crate::plan::Plan;
 use crate::run::settings;
@@ -19,6 +21,8 @@ pub(super) struct Operators {
     snapshots: Vec<(u64, u64)>,
     /// Nodes, and the end of the time in which each was to hand over.
     handovers: Vec<(u64, u64)>,
+    /// For each node, the last time at which it may send an operator to another leader.
+    refuses_until_ns: BTreeMap<u64, u64>,
     /// The time that a leader needs to notice such an end.
     patience_ns: u64,
     /// The last node with a state machine. Witnesses follow.
@@ -28,7 +32,13 @@ pub(super) struct Operators {
 impl Operators {
     pub fn new(plan: &Plan) -> Self {
         let patience_ns = plan.engine.heartbeat.0.saturating_mul(3);
-        Self { snapshots: Vec::new(), handovers: Vec::new(), patience_ns, replicas: settings::replicas(plan) }
+        Self {
+            snapshots: Vec::new(),
+            handovers: Vec::new(),
+            refuses_until_ns: BTreeMap::new(),
+            patience_ns,
+            replicas: settings::replicas(plan),
+        }
     }
 
     /// Returns whether a node has no state machine.
@@ -46,6 +56,19 @@ impl Operators {
             }
             _ => {}
         }
+    }
+
+    /// Notes any request under the operators' name. Only a read may be refused later.
+    pub fn asked(&mut self, at_ns: u64, node: u64, request: &Request) {
+        let is_read = matches!(request, Request::Query { .. } | Request::LeaseQuery { .. } | Request::FollowerQuery { .. });
+        let until_ns = self.refuses_until_ns.entry(node).or_default();
+        *until_ns = if is_read { u64::MAX } else { at_ns.max(*until_ns) };
+    }
+
+    /// Judges the time of a refusal. An order that was begun may still take effect.
+    pub fn refused_late(&self, at_ns: u64, node: u64, reply: &Reply) -> Option<Box<Violation>> {
+        let is_late = matches!(reply, Reply::Refused(Refused::NotLeader { .. })) && *self.refuses_until_ns.get(&node)? < at_ns;
+        if is_late { super::broken(Property::ExactlyOnce, node, "refuses an order that it has begun") } else { None }
     }
 
     /// Judges an answer to an order.

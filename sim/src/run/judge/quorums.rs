@@ -3,11 +3,13 @@
 //! | step | a quorum of the node's members has |
 //! | --- | --- |
 //! | a node becomes leader | voted for it in this term |
+//! | a leader sends a heartbeat, with check-quorum on | been heard within the longest election timeout |
 //! | a leader serves reads | answered their round |
 //! | a leader gives a follower a read index | answered a round that began after the question |
 //! | a leader reads by lease | answered a round that began within the shortest election timeout |
 //!
-//! A new voter must have acknowledged all that is committed. Between a change and the next look at a node, nothing is judged.
+//! A lease also needs a commit in its term. A new voter must have acknowledged all that is committed. A witness stays one, and leads
+//! only for some election timeouts. Between a change and the next look at a node, nothing is judged.
 //! Not here: commits, which the checkers compare with the disks; the times of elections ([`super::elections`]).
 
 use std::collections::VecDeque;
@@ -29,6 +31,12 @@ pub(super) struct Quorums {
     nodes: Vec<Count>,
     /// The longest lease; 0 if nobody reads by lease.
     lease_ns: u64,
+    /// The longest time for which a leader may go on without a quorum.
+    alone_ns: u64,
+    /// The longest time for which a witness may lead.
+    witness_ns: u64,
+    /// The last node with a state machine.
+    replicas: u64,
     has_regrouped: bool,
 }
 
@@ -40,11 +48,12 @@ struct Count {
     term: u64,
     leads: bool,
     committed: u64,
+    has_committed: bool,
     /// Its last heartbeat round.
     round: u64,
     /// The rounds that may still give a lease, with their beginnings.
     recent: VecDeque<(u64, u64)>,
-    /// The last time at which the members changed, or the clock could not be followed.
+    /// The last time at which the role or the members changed, or the clock could not be followed.
     since_ns: u64,
     peers: Vec<Peer>,
     /// The nodes that the leader's last change must not have made voters.
@@ -55,6 +64,7 @@ struct Count {
 #[derive(Clone, Copy, Debug, Default)]
 struct Peer {
     has_voted: bool,
+    heard_ns: u64,
     round: u64,
     matched: u64,
     /// The number of its last question for a read index, and the leader's round at that time.
@@ -69,8 +79,8 @@ impl Count {
         self.members.as_ref().is_some_and(|members| lacks(members.voters()) || lacks(members.outgoing()))
     }
 
-    fn begin_role(&mut self, term: u64, leads: bool) {
-        (self.term, self.leads, self.round) = (term, leads, 0);
+    fn begin_role(&mut self, at_ns: u64, term: u64, leads: bool) {
+        (self.since_ns, self.term, self.leads, self.round, self.has_committed) = (at_ns, term, leads, 0, false);
         self.peers.fill(Peer::default());
         self.recent.clear();
         self.unready.clear();
@@ -89,7 +99,16 @@ impl Quorums {
         let nodes = usize::try_from(plan.nodes).unwrap_or_default();
         let count = Count { members: settings::members(plan).ok(), peers: vec![Peer::default(); nodes], ..Count::default() };
         let lease_ns = if plan.engine.lease_reads { longest(plan.engine.election_timeout.low.0) } else { 0 };
-        Self { nodes: vec![count; nodes], lease_ns, has_regrouped: false }
+        let timeout_ns = longest(plan.engine.election_timeout.high.0.saturating_add(plan.engine.heartbeat.0.saturating_mul(3)));
+        let alone_ns = if plan.engine.check_quorum { timeout_ns } else { u64::MAX };
+        Self {
+            nodes: vec![count; nodes],
+            lease_ns,
+            alone_ns,
+            witness_ns: timeout_ns.saturating_mul(4),
+            replicas: settings::replicas(plan),
+            has_regrouped: false,
+        }
     }
 
     /// Judges the members that a node acts by, and counts by them.
@@ -98,6 +117,9 @@ impl Quorums {
         count.members = Some(members.clone());
         if let Some(voter) = count.unready.drain(..).find(|id| members.is_voter(*id)) {
             return broken(Property::Liveness, node, &format!("gives node {voter} a vote, which lacks committed entries"));
+        }
+        if let Some(other) = members.members().into_iter().find(|id| members.is_witness(*id) != (id.0 > self.replicas)) {
+            return broken(Property::Liveness, node, &format!("is wrong about whether node {other} is a witness"));
         }
         if members.voters().iter().filter(|voter| members.is_witness(**voter)).count() * 2 > members.voters().len() {
             return broken(Property::Liveness, node, "acts by members of whose voters most are witnesses");
@@ -117,11 +139,12 @@ impl Quorums {
 
     /// Notes a message that a running node takes.
     #[inline]
-    pub fn took(&mut self, node: u64, from: u64, message: &Message) {
+    pub fn took(&mut self, at_ns: u64, node: u64, from: u64, message: &Message) {
         let Some(count) = self.nodes.get_mut(position(node)).filter(|count| count.term == message.envelope.term.0) else {
             return;
         };
         let Some(peer) = count.peers.get_mut(position(from)) else { return };
+        peer.heard_ns = at_ns;
         match message.body {
             Body::Appended { matched } | Body::HeartbeatAck { matched, .. } => {
                 (peer.round, peer.matched) = (peer.round.max(message.envelope.round), peer.matched.max(matched.0));
@@ -142,6 +165,14 @@ impl Quorums {
                 count.round = message.envelope.round;
                 count.recent.push_back((count.round, at_ns));
                 while count.recent.pop_front_if(|(_, began_ns)| *began_ns + self.lease_ns < at_ns).is_some() {}
+                let led_ns = at_ns.saturating_sub(count.since_ns);
+                if led_ns > self.alone_ns && count.lacks_quorum(node, |peer| at_ns.saturating_sub(peer.heard_ns) <= self.alone_ns)
+                {
+                    return broken(Property::Liveness, node, "leads on, and has heard no quorum for an election timeout");
+                }
+                if led_ns > self.witness_ns && node > self.replicas {
+                    return broken(Property::Liveness, node, "is a witness, and leads on though nobody takes over");
+                }
             }
             Body::ReadIndex { number, .. } => {
                 let (asked, round) = count.peers.get(position(message.envelope.to.node.0))?.question;
@@ -163,7 +194,7 @@ impl Quorums {
     pub fn observed(&mut self, at_ns: u64, node: u64, observation: &Observation) -> Option<Box<Violation>> {
         let count = self.nodes.get_mut(position(node))?;
         match *observation {
-            Observation::Committed { index, .. } => count.committed = index.0,
+            Observation::Committed { index, .. } => (count.committed, count.has_committed) = (index.0, true),
             Observation::MembersChanged { .. } => {
                 self.has_regrouped = true;
                 count.change_members(at_ns, node);
@@ -171,13 +202,16 @@ impl Quorums {
             Observation::RoleChanged { role: RoleKind::Leader, .. } if count.lacks_quorum(node, |peer| peer.has_voted) => {
                 return broken(Property::ElectionSafety, node, "leads, and no quorum has voted for it");
             }
-            Observation::RoleChanged { term, role: RoleKind::Leader } => count.begin_role(term.0, true),
+            Observation::RoleChanged { term, role: RoleKind::Leader } => count.begin_role(at_ns, term.0, true),
             Observation::RoleChanged { term, .. } | Observation::Recovered { term, .. } => {
-                count.begin_role(term.0, false);
+                count.begin_role(at_ns, term.0, false);
                 count.members.take_if(|_| self.has_regrouped);
             }
             Observation::ReadsServed { round, .. } if count.lacks_quorum(node, |peer| peer.round >= round) => {
                 return broken(Property::Linearizability, node, "serves reads, and no quorum has answered their round");
+            }
+            Observation::ReadByLease { .. } if !count.has_committed => {
+                return broken(Property::Linearizability, node, "relies on its lease, and has committed nothing in its term");
             }
             Observation::ReadByLease { .. } if count.since_ns + self.lease_ns < at_ns => {
                 let oldest = count.recent.iter().find(|(_, began_ns)| began_ns + self.lease_ns >= at_ns);
@@ -192,5 +226,51 @@ impl Quorums {
             _ => {}
         }
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_raft::message::Envelope;
+    use squall_raft::types::{LogIndex, Term};
+
+    use super::*;
+    use crate::scenario::Scenario;
+
+    const MS: u64 = 1_000_000;
+    const TERM: Term = Term(4);
+    const HEARTBEAT: Body = Body::Heartbeat { commit: LogIndex(0) };
+
+    fn message(round: u64, body: Body) -> Message {
+        Message { envelope: Envelope { round, term: TERM, ..Envelope::default() }, body }
+    }
+
+    #[test]
+    fn each_step_of_a_leader_needs_a_quorum_of_voters() {
+        let text = r#"Scenario(nodes: 5, safety: "2s", clients: [Kv()], engine: (lease_reads: true))"#;
+        let mut quorums = Quorums::new(&Plan::draw("brief", &Scenario::parse("brief.ron", text).expect("a valid scenario"), 7));
+        quorums.observed(0, 1, &Observation::RoleChanged { term: TERM, role: RoleKind::Candidate });
+        quorums.know_members(1, &Configuration::of_voters([1, 2, 3, 4].map(NodeId)).expect("four voters"));
+        let leads = Observation::RoleChanged { term: TERM, role: RoleKind::Leader };
+        for from in [2, 2, 5, 3] {
+            assert!(quorums.observed(0, 1, &leads).is_some());
+            quorums.took(0, 1, from, &message(0, Body::Vote { granted: true }));
+        }
+        assert!(quorums.observed(0, 1, &leads).is_none());
+
+        let index = LogIndex(1);
+        quorums.observed(0, 1, &Observation::Committed { term: TERM, index });
+        quorums.sent(500 * MS, 1, &message(1, HEARTBEAT));
+        let allowed = |mut quorums: Quorums, at_ms: u64| {
+            let served = quorums.observed(at_ms * MS, 1, &Observation::ReadsServed { round: 1, index });
+            let leased = quorums.observed(at_ms * MS, 1, &Observation::ReadByLease { index });
+            [served, leased, quorums.sent(at_ms * MS, 1, &message(2, HEARTBEAT))].map(|broken| broken.is_none())
+        };
+        for from in [2, 5, 3] {
+            assert_eq!(allowed(quorums.clone(), 600), [false; 3]);
+            quorums.took(590 * MS, 1, from, &message(1, Body::Appended { matched: index }));
+        }
+        assert_eq!(allowed(quorums.clone(), 600), [true; 3]);
+        assert_eq!(allowed(quorums, 700), [true, false, true], "the lease counts from the beginning of the round");
     }
 }

@@ -9,7 +9,7 @@ use squall_raft::node::request::Request;
 use squall_raft::store::snapshot::{Records, SnapshotHeader, file_name};
 use squall_raft::types::NodeId;
 
-use crate::arena::Arena;
+use crate::arena::{Arena, address};
 use crate::disk::Disk;
 use crate::entropy::v1::mix;
 use crate::run::clients::subject::Subject;
@@ -141,6 +141,10 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
                 _ if votes => change.gone.push(node),
                 _ => change.voters.push(node),
             }
+        }
+        let named = NodeId(1 + mix(key, 0, 2, 0, 0) % self.plan.nodes);
+        if self.plan.engine.addresses && members.contains(named) && !change.gone.contains(&named) {
+            change = change.at(named, address(usize::try_from(named.0 - 1).unwrap_or_default()));
         }
         change
     }
