@@ -143,10 +143,15 @@ fn a_repair_may_fail_or_end_at_any_point() {
             break;
         }
         steps += 1;
-        assert_eq!(log.events, [], "after a failure of operation {nth}");
+        let told = |payload| [StoreEvent::Fetched(vec![StoredEntry { id: entry(5).id, payload }])];
+        assert_eq!(std::mem::take(&mut log.events), told(None), "after a failure of operation {nth}");
         log.wal.mend(vec![entry(5)]);
-        log.work(|_, disk, op| Some(disk.carry_out(op)));
-        assert!(matches!(log.events[..], [StoreEvent::Fetched(_)]), "after a failure of operation {nth}: {:?}", log.events);
+        let mut is_synced = false;
+        log.work(|_, disk, op| {
+            is_synced |= matches!(op, DiskOp::SyncDir);
+            Some(disk.carry_out(op))
+        });
+        assert_eq!((is_synced, &log.events[..]), (true, &told(Some(entry(5).payload))[..]), "after a failure of operation {nth}");
         for seed in 0..20 {
             let (mut log, _) = Log::boot(rotten.clone(), 2);
             log.wal.mend(vec![entry(5)]);

@@ -312,8 +312,8 @@ impl<S: Subject> Lane<S> {
         if is_other_read {
             context.look_at_member(self.cursor / 3, &bytes);
         }
-        let is_query = is_query && !(is_other_read && context.subject.applies_queries());
-        let needs_session = !is_query && !shared.of_cluster;
+        let is_command = !is_query || is_other_read && context.subject.applies_queries();
+        let needs_session = is_command && !shared.of_cluster;
         let Some(session) = shared.session.or_else(|| (!needs_session).then_some(SessionId(0))) else {
             self.state = State::Registering(self.attempts_from_now(shared, context));
             self.send_attempt(shared, context);
@@ -321,7 +321,7 @@ impl<S: Subject> Lane<S> {
         };
         let engine = &shared.plan.engine;
         let request = match () {
-            () if !is_query => shared.command(session, bytes),
+            () if is_command => shared.command(session, bytes),
             () if engine.follower_reads && self.cursor.is_multiple_of(2) => Request::FollowerQuery { query: bytes },
             () if engine.lease_reads => Request::LeaseQuery { query: bytes },
             () => Request::Query { query: bytes },

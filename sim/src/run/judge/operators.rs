@@ -92,9 +92,12 @@ impl Operators {
                 return Some(Violation::new(Property::Liveness, format!("node {node} says that it has handed over to itself")));
             }
             Reply::HandedOver { .. } | Reply::NotHandedOver(_) | Reply::Unknown => self.forget_handover(node),
-            Reply::Refused(_) => {
+            Reply::Refused(why) => {
                 self.forget_handover(node);
-                if let Some(at) = of_node(&self.snapshots, u64::MAX) {
+                // Other refusals answer late duplicates of clients, which bear the same name.
+                if let Some(at) =
+                    of_node(&self.snapshots, u64::MAX).filter(|_| matches!(why, Refused::NoSnapshot | Refused::NotReady))
+                {
                     self.snapshots.swap_remove(at);
                 }
             }
@@ -160,6 +163,7 @@ mod tests {
         let mut operators = operators();
         assert!(operators.answered(1, &taken(3)).is_none(), "nobody asked");
         [(1, 10), (1, 20), (2, 30)].into_iter().for_each(|(node, applied)| operators.took(0, node, &Request::Snapshot, applied));
+        operators.answered(1, &Reply::Refused(Refused::NotLeader { leader: None }));
         assert!(operators.answered(1, &taken(15)).is_none());
         assert!(operators.answered(1, &taken(15)).is_some(), "the other order came later");
         operators.ended(1);

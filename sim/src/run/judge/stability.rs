@@ -301,7 +301,7 @@ mod tests {
         assert!(stability.clone().observed(170 * MS, 2, &adopted).is_none(), "no candidate brought the term");
         stability.took(170 * MS, 2, 4, 3, &message(2, 0, Body::RequestVote { last: LogId::default() }));
         assert!(stability.observed(170 * MS, 2, &adopted).is_some());
-        assert!(stability.sent(170 * MS, 2, &answer(3, true)).is_none(), "the later term has no leader yet");
+        assert!(stability.sent(170 * MS, 2, &answer(3, true)).is_some(), "the lease outlasts the term");
     }
 
     #[test]
