@@ -8,7 +8,7 @@ use crate::applier::{Applier, StateMachine};
 use crate::core::role::Role;
 use crate::core::{self, Proposal};
 use crate::process::{Effects, RequestId};
-use crate::types::{LocalTime, Term};
+use crate::types::{LocalTime, LogIndex, Term};
 
 /// A leader writes so many entries within the life of an unused session.
 const PARTS: u64 = 8;
@@ -21,6 +21,8 @@ pub(super) const NOBODY: RequestId = RequestId(u64::MAX);
 pub(super) struct Written {
     term: Term,
     at: LocalTime,
+    /// The end of the log behind that entry.
+    index: LogIndex,
 }
 
 impl<S: StateMachine> Node<S> {
@@ -33,14 +35,18 @@ impl<S: StateMachine> Node<S> {
         }
         let (term, written) = (running.core.hard_state().term, running.written);
         if written.term != term || !running.seat.here().is_none_or(Applier::has_sessions) {
-            running.written = Written { term, at: now };
+            running.written = Written { term, at: now, index: LogIndex(0) };
             return;
         }
         let passed_ns = now.0.saturating_sub(written.at.0);
-        if passed_ns >= expiry_ns / PARTS {
+        // One at a time, or a slow cluster would fall behind by these entries alone.
+        if passed_ns >= expiry_ns / PARTS && written.index <= running.seat.applied() {
             running.written.at = now;
             let command = Command::<&[u8]>::Time { passed_ns, expiry_ns }.encode();
             self.step(now, core::Input::Propose(Proposal { ticket: NOBODY, command, may_forward: false }.into()), out);
+            if let NodePhase::Running(running) = &mut self.phase {
+                running.written.index = running.core.log().last().index;
+            }
         }
     }
 }
