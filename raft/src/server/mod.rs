@@ -221,7 +221,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         let roster = Arc::new(Roster::new(Arc::clone(&shared), Arc::clone(&core), hello));
         peers.iter().for_each(|(id, address)| roster.meet(*id, address));
         let followed = Arc::clone(&roster);
-        core.spawn(async move { _ = tokio::join!(diagnosis.watch(&followed), followed.follow_members()) });
+        core.spawn(async move { _ = tokio::join!(diagnosis.watch(&followed), followed.follow_members(&peers)) });
         let acceptor = Acceptor {
             shared: Arc::clone(&shared),
             roster,

@@ -71,13 +71,14 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
         self.tasks.spawn(peer.keep_connected());
     }
 
-    /// Follows the addresses in the log, for ever.
-    pub(super) async fn follow_members(&self) {
+    /// Follows the addresses in the log, for ever. The `settings` count again if the entry with an address is replaced.
+    pub(super) async fn follow_members(&self, settings: &BTreeMap<NodeId, String>) {
         loop {
             let changed = self.shared.members_changed.notified();
             let known: Vec<(NodeId, String)> = self.shared.look(|node| {
                 let Some(members) = node.core().map(crate::core::Core::membership) else { return Vec::new() };
-                let named = |id: NodeId| Some((id, members.address(id)?.to_owned()));
+                let named =
+                    |id: NodeId| Some((id, members.address(id).or_else(|| settings.get(&id).map(String::as_str))?.to_owned()));
                 members.members().into_iter().filter_map(named).collect()
             });
             known.iter().for_each(|(id, address)| self.meet(*id, address));
