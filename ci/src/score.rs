@@ -8,17 +8,14 @@ use std::fmt::Write as _;
 
 use serde_json::Value;
 
-/// Code that no simulation runs: real files, threads and names, and the tools for operators.
-const NOT_SIMULATED: [&str; 9] = [
+/// Code that no simulation runs: real files, threads and names.
+const NOT_SIMULATED: [&str; 6] = [
     "server/descriptors.rs",
     "server/disk_thread.rs",
     "server/files/",
     "server/names.rs",
     "server/native.rs",
     "server/work_thread.rs",
-    "store/recovery/dry_run.rs",
-    "store/repair.rs",
-    "store/revival.rs",
 ];
 
 /// The fate of a mutant.
@@ -162,7 +159,7 @@ mod tests {
 
     #[test]
     fn tests_count_only_where_the_storm_saw_nothing() {
-        let file = |id| if id == "g" { "raft/src/store/repair.rs" } else { "raft/src/core/io.rs" };
+        let file = |id| if id == "g" { "raft/src/server/names.rs" } else { "raft/src/core/io.rs" };
         let list = ["a", "b", "c", "d", "e", "f", "g"]
             .map(|id| json!({"id": id, "file": file(id), "line": 4, "mutator": "m", "item_path": "p"}));
         let mut mutants =

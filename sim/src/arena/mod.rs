@@ -92,6 +92,11 @@ pub(crate) fn address(machine: usize) -> String {
     format!("10.0.0.{}:{PORT}", machine + 1)
 }
 
+/// One of the names of a machine.
+pub(crate) fn name(machine: usize, number: u64) -> String {
+    format!("name-{number}@{}", address(machine))
+}
+
 /// True for an order of an operator whose answer may take long.
 pub(crate) const fn is_patient(request: &Request) -> bool {
     matches!(request, Request::HandOver { .. } | Request::Snapshot | Request::Change(_))

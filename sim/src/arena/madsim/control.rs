@@ -259,7 +259,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
 
 /// Links, disks, clocks.
 impl<M: StateMachine + Send + 'static> Madsim<M> {
-    fn network(&self) -> Arc<NetSim> {
+    pub(super) fn network(&self) -> Arc<NetSim> {
         self.runtime.block_on(async { NetSim::current() })
     }
 

@@ -34,6 +34,15 @@ fn machine_at(ip: std::net::IpAddr) -> usize {
     }
 }
 
+fn machine_of(address: &str) -> usize {
+    address.parse().map_or(usize::MAX, |address: SocketAddr| machine_at(address.ip()))
+}
+
+/// The address behind a name of [`crate::arena::name`]. An address stands for itself.
+fn resolve(name: &str) -> &str {
+    name.split_once('@').map_or(name, |(_, address)| address)
+}
+
 /// One boot of one machine.
 #[derive(Clone)]
 pub(super) struct SimEnv {
@@ -98,9 +107,15 @@ impl Env for SimEnv {
         Ok(Incoming { env: self.clone(), listener })
     }
 
+    async fn addresses(&self, name: &str) -> io::Result<Vec<String>> {
+        let address = resolve(name);
+        self.shared.machine(self.machine).dialled.insert(machine_of(address), name.to_owned());
+        Ok(vec![address.to_owned()])
+    }
+
     async fn dial(&self, address: &str) -> io::Result<Stream> {
         let is_client = self.shared.is_of_clients(self.machine);
-        let there = address.parse().map_or(usize::MAX, |address: SocketAddr| machine_at(address.ip()));
+        let there = machine_of(address);
         if is_client {
             let verdict = self.shared.dials().begin(there, self.shared.now_ns());
             self.shared.judge(verdict);

@@ -21,11 +21,14 @@ mod env;
 mod gateway;
 mod journal;
 mod limits;
+mod names;
 mod orders;
 mod shared;
 mod stream;
 mod tap;
 mod transport;
+mod visitors;
+mod visits;
 mod wire;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -202,6 +205,11 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.hosts.iter().position(|host| host.id == node)
     }
 
+    /// Lets time pass, and at least a millisecond. Its events stay in the journal.
+    fn wait(&self, span_ns: u64) {
+        self.runtime.block_on(async move { madsim::time::sleep(Duration::from_nanos(span_ns)).await });
+    }
+
     /// Lets every node answer what it was asked, unless a fault is in its way. Then all of them know each other's release, too.
     fn await_answers(&mut self) {
         let lost = |gateways: &[Gateway]| gateways.iter().map(Gateway::lost).sum::<u64>();
@@ -214,7 +222,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             if open(&self.gateways).is_none() {
                 break;
             }
-            self.runtime.block_on(async { madsim::time::sleep(Duration::from_millis(100)).await });
+            self.wait(100_000_000);
         }
         if let Some(at) = open(&self.gateways) {
             let (node, count) = (self.hosts[at].id, self.gateways[at].unanswered());
@@ -243,11 +251,10 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             server.as_ref().map(|server| (server.stats().connections + self.shared.dials().count(at), server.live_tasks()))
         };
         let timeout_ns = self.hosts.iter().map(|host| host.config.raft.timing.election_timeout_max_ns).max().unwrap_or(0);
-        let wait = |span_ns| self.runtime.block_on(async move { madsim::time::sleep(Duration::from_nanos(span_ns)).await });
         // Nodes that have just restarted are still being dialled.
-        wait(timeout_ns.saturating_mul(3).saturating_add(gateway::REDIAL_MAX_NS));
+        self.wait(timeout_ns.saturating_mul(3).saturating_add(gateway::REDIAL_MAX_NS));
         let before: Vec<_> = self.hosts.iter().enumerate().map(look).collect();
-        wait(timeout_ns.saturating_mul(3).max(SESSION_IDLE_NS + SESSION_IDLE_NS / 4));
+        self.wait(timeout_ns.saturating_mul(3).max(SESSION_IDLE_NS + SESSION_IDLE_NS / 4));
         self.hosts.iter().enumerate().zip(before).find_map(|((at, host), before)| {
             let (connections, tasks) = look((at, host))?;
             audit::rest(host.id, connections - before?.0, tasks, self.hosts.len())
@@ -330,10 +337,12 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
         if self.is_at_rest && self.violation.is_none() {
             self.violation = self.audit_rest();
         }
-        for at in 0..self.hosts.len() {
-            self.audit_counters(at);
-            drop(lock(&self.hosts[at].server).take());
+        (0..self.hosts.len()).for_each(|at| self.audit_counters(at));
+        if self.is_at_rest && self.violation.is_none() {
+            let is_tight = self.driver.is_some_and(|driver| driver.is_tight);
+            self.violation = self.audit_names().or_else(|| if is_tight { self.audit_defences() } else { None });
         }
+        self.hosts.iter().for_each(|host| drop(lock(&host.server).take()));
         self.violation.take()
     }
 

@@ -70,6 +70,8 @@ pub(super) struct Machine {
     pub(super) applies: bool,
     /// True if its streams take only parts of some writes.
     pub(super) has_short_writes: bool,
+    /// The name by which it has last dialled each machine.
+    pub(super) dialled: BTreeMap<usize, String>,
 }
 
 impl Machine {
@@ -85,6 +87,7 @@ impl Machine {
             garbled: 0,
             applies: false,
             has_short_writes: false,
+            dialled: BTreeMap::new(),
         }
     }
 

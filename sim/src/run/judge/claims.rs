@@ -142,6 +142,9 @@ impl Judge {
                 "answers a read, and no round has confirmed it since its arrival",
             ));
         }
+        if matches!(reply, Reply::SessionExpired) {
+            self.sessions.ended();
+        }
         let refused = self.commands.answered(at.0, (node, request.0, request.1), reply);
         self.found(refused);
         let due = self.reads.answered(node, request.0, request.1);

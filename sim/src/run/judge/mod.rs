@@ -18,6 +18,7 @@ mod quorums;
 mod reads;
 pub(in crate::run) mod releases;
 mod reports;
+mod sessions;
 pub(in crate::run) mod shadow;
 mod stability;
 
@@ -55,6 +56,7 @@ use crate::run::judge::pipelines::Pipelines;
 use crate::run::judge::quorums::Quorums;
 use crate::run::judge::reads::Reads;
 use crate::run::judge::releases::Releases;
+use crate::run::judge::sessions::Sessions;
 use crate::run::judge::shadow::ShadowLog;
 use crate::run::judge::stability::Stability;
 use crate::scenario::{Event, Mark};
@@ -102,6 +104,7 @@ pub struct Judge {
     pipelines: Pipelines,
     reads: Reads,
     commands: Commands,
+    sessions: Sessions,
     quorums: Quorums,
     stability: Stability,
     elections: Elections,
@@ -144,6 +147,7 @@ impl Judge {
             pipelines: Pipelines::new(plan),
             reads: Reads::default(),
             commands: Commands::default(),
+            sessions: Sessions::default(),
             quorums: Quorums::new(plan),
             releases: Releases::default(),
             stability: Stability::new(plan),
@@ -565,7 +569,7 @@ mod tests {
 
     /// Otherwise a leader would be blamed for a removal that was taken back.
     #[test]
-    fn members_are_looked_at_again_after_a_truncation() {
+    fn members_are_looked_at_again_after_a_truncation_or_a_snapshot() {
         let mut judge = judge();
         let cut = Observation::Truncated { last: LogIndex(0), from: LogIndex(0) };
         judge.observed(1, 1, 2, &cut);
@@ -573,6 +577,7 @@ mod tests {
         judge.observed(2, 2, 1, &Observation::MembersChanged { index: LogIndex(5), is_joint: false });
         judge.regrouped.clear();
         judge.observed(3, 3, 2, &cut);
-        assert_eq!(judge.regrouped, [2]);
+        judge.observed(4, 4, 3, &Observation::LogReplaced { last: LogId::new(1, 9), hash: 0 });
+        assert_eq!(judge.regrouped, [2, 3]);
     }
 }

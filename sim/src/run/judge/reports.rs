@@ -91,6 +91,10 @@ impl Judge {
             Observation::Applied { index, digest, command } => {
                 if self.applied_last.is_none_or(|(.., highest)| highest < index.0) {
                     self.applied_last = Some((at_ns, node, index.0));
+                    self.checked(|judge| {
+                        let outlived = judge.sessions.applied(index.0, command.map(|(session, _)| session.0));
+                        judge.found(outlived);
+                    });
                 }
                 self.checked(|judge| judge.see(at_ns, number, &Seen::Apply { node, index: index.0, digest }));
                 if let Some((session, sequence)) = command {
@@ -102,8 +106,11 @@ impl Judge {
                 }
                 self.happened(Event::Apply, node);
             }
-            Observation::SessionDeduplicated { session, sequence, .. } => {
-                self.checked(|judge| judge.marks.deduplicated(session.0, sequence));
+            Observation::SessionDeduplicated { index, session, sequence } => {
+                self.checked(|judge| {
+                    judge.marks.deduplicated(session.0, sequence);
+                    judge.sessions.skipped(index.0, session.0);
+                });
             }
             Observation::LimitBound { limit } => self.checked(|judge| judge.marks.limit_bound(limit)),
             Observation::Refused { reason } => self.checked(|judge| judge.refused(at_ns, number, reason)),
@@ -167,6 +174,7 @@ impl Judge {
                 self.happened(Event::Purge, node);
             }
             Observation::LogReplaced { last, hash } => {
+                self.may_have_regrouped(node);
                 self.checked(|judge| {
                     judge.marks.replaced(node, last, hash);
                     if let Some(shadow) = judge.shadows.get_mut(position(node)) {

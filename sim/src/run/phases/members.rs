@@ -9,7 +9,7 @@ use squall_raft::node::request::Request;
 use squall_raft::store::snapshot::{Records, SnapshotHeader, file_name};
 use squall_raft::types::NodeId;
 
-use crate::arena::{Arena, address};
+use crate::arena::{Arena, name};
 use crate::disk::Disk;
 use crate::entropy::v1::mix;
 use crate::run::clients::subject::Subject;
@@ -144,7 +144,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         }
         let named = NodeId(1 + mix(key, 0, 2, 0, 0) % self.plan.nodes);
         if self.plan.engine.addresses && members.contains(named) && !change.gone.contains(&named) {
-            change = change.at(named, address(usize::try_from(named.0 - 1).unwrap_or_default()));
+            change =
+                change.at(named, name(usize::try_from(named.0 - 1).unwrap_or_default(), mix(key, leader.0, 3, 0, 0) % 1_000));
         }
         change
     }

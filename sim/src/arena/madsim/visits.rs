@@ -1,0 +1,124 @@
+//! The end of a healthy run with `tight_driver`: one server stays, and meets connections that break the protocol. Then it falls
+//! silent, and its client must notice.
+//!
+//! None of this is a part of the trace. Not here: the connections ([`super::visitors`]).
+
+use std::io;
+use std::time::Duration;
+
+use madsim::net::TcpStream;
+use madsim::time::{TimeHandle, timeout};
+use squall_checkers::violation::{Property, Violation};
+use squall_raft::applier::StateMachine;
+use squall_raft::node::request::Request;
+use squall_raft::server::Server;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+
+use super::limits::limits;
+use super::shared::lock;
+use super::visitors::{self, Visitor};
+use super::{Madsim, env, gateway};
+use crate::clock::RATE_PPM_TRUE;
+use crate::world::{ClientId, RequestHandle};
+
+/// The latency of all links meanwhile.
+const LATENCY: Duration = Duration::from_millis(1);
+
+/// The time that links and madsim's timers may add to a limit, or take from it.
+const SLACK_NS: u64 = 20_000_000;
+
+impl<M: StateMachine + Send + 'static> Madsim<M> {
+    /// Kills all servers but one, and judges that one's defences.
+    pub(super) fn audit_defences(&self) -> Option<Box<Violation>> {
+        // Node 2 has no tight limits.
+        let at = if self.hosts.len() > 2 && self.boot_key.is_multiple_of(2) { 2 } else { 0 };
+        let host = &self.hosts[at];
+        let slot = lock(&host.server);
+        let server = slot.as_ref()?;
+        let mut peer = None;
+        for other in self.hosts.iter().filter(|other| other.id != host.id) {
+            drop(lock(&other.server).take());
+            self.runtime.handle().kill(other.madsim);
+            peer = Some(other.config.raft.me);
+        }
+        self.network().update_config(|config| config.send_latency = LATENCY..2 * LATENCY);
+        self.shared.change_clock(at, |clock, now_ns| clock.set_rate(now_ns, RATE_PPM_TRUE));
+        self.shared.machine(at).has_short_writes = false;
+        let limits = limits(&host.config.raft, self.driver, host.is_older);
+        self.wait(limits.idle_ns + limits.keepalive_ns);
+        let receive = |visitor: Visitor| {
+            let who = visitor.who;
+            self.receive(at, server, visitor, limits.keepalive_ns).map_err(|what| format!("meets {who}, and {what}"))
+        };
+        let received = visitors::all(&host.config.raft, &limits, peer).into_iter().try_for_each(receive);
+        let what = received.and_then(|()| self.fall_silent(at)).err()?;
+        Some(Violation::new(Property::Transport, format!("after the run, node {} {what}", host.id)))
+    }
+
+    fn receive(&self, at: usize, server: &Server<M, env::SimEnv>, visitor: Visitor, beat_ns: u64) -> Result<(), String> {
+        let Visitor { is_greeted, stays_ns: (min_ns, max_ns), counter, .. } = visitor;
+        let before = counter(&server.stats());
+        let clients = self.runtime.handle().get_node(self.clients).expect("the clients' machine");
+        let visit = self.runtime.block_on(clients.spawn(visit(env::address(at), visitor, Duration::from_nanos(beat_ns))));
+        let (was_greeted, stayed) = visit.expect("nobody aborts it").map_err(|error| format!("cannot be reached: {error}"))?;
+        if stayed > Duration::from_nanos(max_ns + SLACK_NS) {
+            Err(format!("keeps the connection, expected its end within {max_ns} ns"))
+        } else if stayed < Duration::from_nanos(min_ns.saturating_sub(SLACK_NS)) {
+            Err(format!("hangs up after {} ns, expected at least {min_ns} ns", stayed.as_nanos()))
+        } else if was_greeted != is_greeted {
+            Err(if was_greeted { "answers it" } else { "does not answer its handshake" }.to_owned())
+        } else if counter(&server.stats()) == before {
+            Err("does not count the reason for which it hangs up".to_owned())
+        } else if server.look(|node| node.core().is_some_and(|core| core.hard_state().term >= visitors::TERM)) {
+            Err("adopts its term".to_owned())
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Pauses a server with an open request. Its client must give the connection up.
+    fn fall_silent(&self, at: usize) -> Result<(), String> {
+        let (host, gateway) = (&self.hosts[at], &self.gateways[at]);
+        let options = gateway::options(at, &host.config.raft);
+        let limit_ns = options.silence_ns + 3 * options.keepalive_ns + gateway::dial_ns_max(&host.config.raft);
+        self.runtime.handle().pause(host.madsim);
+        gateway.ask(ClientId(0), RequestHandle(0), Request::Members);
+        self.wait(limit_ns);
+        self.runtime.handle().resume(host.madsim);
+        if gateway.unanswered() == 0 { Ok(()) } else { Err(format!("is silent for {limit_ns} ns, and its client still waits")) }
+    }
+}
+
+/// Stays until the server hangs up, or should have. Returns whether the server said anything, and the time of the stay.
+async fn visit(address: String, visitor: Visitor, beat: Duration) -> io::Result<(bool, Duration)> {
+    let mut crowd = Vec::new();
+    for _ in 0..visitor.behind {
+        let mut stream = TcpStream::connect(&address).await?;
+        say(&mut stream, &visitor.says).await?;
+        crowd.push(stream);
+    }
+    let mut stream = TcpStream::connect(&address).await?;
+    say(&mut stream, &visitor.says).await?;
+    let time = TimeHandle::current();
+    let (began, mut is_greeted) = (time.elapsed(), false);
+    while time.elapsed() - began <= Duration::from_nanos(visitor.stays_ns.1 + SLACK_NS) {
+        match timeout(beat, stream.read(&mut [0; 1024])).await {
+            Ok(Ok(0) | Err(_)) => break,
+            Ok(Ok(_)) => is_greeted = true,
+            Err(_) => {}
+        }
+        if visitor.pings && say(&mut stream, &visitors::ping_of_length(0)).await.is_err() {
+            break;
+        }
+    }
+    Ok((is_greeted, time.elapsed() - began))
+}
+
+async fn say(stream: &mut TcpStream, bytes: &[u8]) -> io::Result<()> {
+    // Madsim would deliver an empty piece, which looks like the end of the stream.
+    if !bytes.is_empty() {
+        stream.write_all(bytes).await?;
+        stream.flush().await?;
+    }
+    Ok(())
+}
