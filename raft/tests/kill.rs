@@ -192,7 +192,8 @@ impl Running {
         if too_early {
             command.env(TOO_EARLY, "yes");
         }
-        command.args(["child", "--exact", "--nocapture"]).env(FOLDER, folder).stdout(Stdio::piped());
+        // With one test thread and without `--quiet`, the name of the test would begin the line of the first report.
+        command.args(["child", "--exact", "--nocapture", "--quiet"]).env(FOLDER, folder).stdout(Stdio::piped());
         let mut child = command.spawn().expect("this program can be started");
         let lines = BufReader::new(child.stdout.take().expect("it is piped")).lines();
         Self { child, lines }
