@@ -77,6 +77,10 @@ struct Shipment {
     patience: u32,
     /// The answers to heartbeats that may still come without a new request for this snapshot; 0 if the follower did not ask for it.
     asked_for: u32,
+    /// The highest offset that the follower has reached.
+    furthest: u64,
+    /// The losses of parts since it reached that offset.
+    losses: u32,
 }
 
 impl Shipment {
@@ -92,6 +96,8 @@ impl Shipment {
             heartbeats: 0,
             patience: PATIENCE.0,
             asked_for: 0,
+            furthest: 0,
+            losses: 0,
         }
     }
 
@@ -110,6 +116,10 @@ impl Shipment {
 
 /// The first value of [`Shipment::patience`], and the last.
 const PATIENCE: (u32, u32) = (4, 1_024);
+
+/// A repair ends after so many losses without an advance, because the follower gets no entries meanwhile. It then asks again.
+/// [`Shipment::patience`] reaches its last value before.
+const REPAIR_LOSSES_MAX: u32 = 10;
 
 impl Progress {
     /// The progress of a follower about which nothing is known. `next` follows the end of the leader's log.
@@ -233,6 +243,9 @@ impl Progress {
             shipment.go_to(offset);
         }
         shipment.patience = PATIENCE.0;
+        if offset > shipment.furthest {
+            (shipment.furthest, shipment.losses) = (offset, 0);
+        }
         true
     }
 
@@ -336,6 +349,10 @@ impl Progress {
                 if lost {
                     shipment.go_to(shipment.offset);
                     shipment.patience = (2 * shipment.patience).min(PATIENCE.1);
+                    shipment.losses = shipment.losses.saturating_add(1);
+                    if shipment.losses >= REPAIR_LOSSES_MAX {
+                        shipment.asked_for = 0;
+                    }
                 }
                 lost
             }
@@ -381,6 +398,27 @@ mod tests {
         unreadable.feed_snapshot(last);
         unreadable.asks_again();
         assert!(!unreadable.goes_on_with_repair());
+    }
+
+    /// The follower's disk may have room for entries, and none for a snapshot.
+    #[test]
+    fn a_repair_ends_if_it_gets_no_further() {
+        for (advances, goes_on) in [(true, true), (false, false)] {
+            let (mut progress, last) = (replicating(), LogId::new(1, 3));
+            progress.begin_repair(last);
+            for round in 0..200 {
+                if let Some((_, offset)) = progress.take_wanted_part() {
+                    progress.part_leaves(&SnapshotPart { last, file_bytes: 999, offset, bytes: vec![0].into() });
+                }
+                progress.heartbeat_sent(round);
+                if progress.heartbeat_answered(round, LogIndex(5)) {
+                    let (_, offset) = progress.shipment().expect("it is under way");
+                    progress.part_arrived(if advances { offset + 1 } else { 1 - offset });
+                }
+                progress.asks_again();
+            }
+            assert_eq!(progress.goes_on_with_repair(), goes_on);
+        }
     }
 
     fn replicating() -> Progress {

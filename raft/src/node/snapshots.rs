@@ -17,7 +17,7 @@
 //! Not here: when a follower needs one ([`crate::core::snapshots`]), the bytes ([`crate::store::snapshot`]).
 //! Read next: [`super::draft`], [`super::arriving`], [`super::restore`].
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
 
@@ -70,8 +70,8 @@ pub(super) struct Snapshots<S> {
     /// Parts that followers need. The first one is being read.
     wanted: VecDeque<(NodeId, LogId, u64)>,
     reading: Option<OpId>,
-    /// A snapshot that a follower or this node could not read. It stays until another one takes its place, but is not sent again.
-    damaged: Option<LogId>,
+    /// Snapshots that a follower or this node could not read. They stay until another one takes their place, but are not sent again.
+    damaged: BTreeSet<LogId>,
     /// An answer to the leader, if nothing must be written before it.
     answer: Option<SnapshotInput>,
     /// The bytes that a leader may send without an answer.
@@ -121,16 +121,16 @@ impl<S: StateMachine> Snapshots<S> {
             removes: false,
             wanted: VecDeque::new(),
             reading: None,
-            damaged: None,
+            damaged: BTreeSet::new(),
             answer: None,
             room_bytes: arriving::room_bytes(&config.raft.limits),
             reserve,
         }
     }
 
-    /// Marks the newest of these snapshots as damaged.
+    /// Marks these snapshots as damaged.
     pub fn without(mut self, damaged: &[LogId]) -> Self {
-        self.damaged = damaged.iter().copied().max().filter(|damaged| self.len_of(*damaged).is_some());
+        self.damaged = damaged.iter().copied().filter(|damaged| self.len_of(*damaged).is_some()).collect();
         self
     }
 
@@ -252,8 +252,8 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// Takes another snapshot, because a follower could not read this one.
     #[cold]
-    pub const fn replace(&mut self, last: LogId) {
-        self.damaged = Some(last);
+    pub fn replace(&mut self, last: LogId) {
+        self.damaged.insert(last);
         self.take_soon();
     }
 
@@ -423,7 +423,7 @@ impl<S: StateMachine> Snapshots<S> {
 
     fn read(&mut self, result: &Result<DiskReply, DiskError>) -> Option<News<S>> {
         let (to, last, offset) = self.wanted.pop_front()?;
-        let sent = self.kept.iter().find(|(kept, _)| *kept == last && self.damaged != Some(last));
+        let sent = self.kept.iter().find(|(kept, _)| *kept == last && !self.damaged.contains(&last));
         let file_bytes = sent.map(|(_, bytes)| *bytes);
         let part = match (result, file_bytes) {
             (Ok(DiskReply::Bytes(bytes)), Some(file_bytes)) if !bytes.is_empty() => {
@@ -458,7 +458,7 @@ impl<S: StateMachine> Snapshots<S> {
             Step::Rename => draft.step = Step::SyncDir,
             Step::SyncDir => {
                 let whole = (draft.last, draft.bytes);
-                self.damaged.take_if(|damaged| *damaged <= draft.last);
+                self.damaged.retain(|damaged| *damaged > draft.last);
                 self.kept.retain(|(last, _)| *last != draft.last);
                 self.kept.push(whole);
                 self.kept.sort_unstable();
@@ -485,7 +485,7 @@ impl<S: StateMachine> Snapshots<S> {
     fn restored(&mut self, config: &NodeConfig<S>, (header, applier): Restored<S>) -> Option<News<S>> {
         let Source::Leader(arriving) = self.draft.take()?.source else { return None };
         // A damaged snapshot may be newer, and would be retained in the place of this one.
-        if let Some(damaged) = self.damaged.take_if(|damaged| *damaged > header.last) {
+        for damaged in self.damaged.extract_if(.., |damaged| *damaged > header.last) {
             self.kept.retain(|(last, _)| *last != damaged);
             self.garbage.push(file_name(damaged));
         }

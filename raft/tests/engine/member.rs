@@ -82,11 +82,16 @@ impl<S: StateMachine> Member<S> {
 
     /// Restarts from the contents of the disk.
     pub fn restart(&mut self) {
+        self.begin_restart();
+        self.disk_works();
+    }
+
+    /// Restarts, and lets the first disk operation wait.
+    pub fn begin_restart(&mut self) {
         self.disk.clear();
         self.boot.number.0 += 1;
         self.node = Node::boot(self.config.clone(), self.boot, &mut self.effects);
         self.carry_out();
-        self.disk_works();
     }
 
     pub fn input(&mut self, input: Input<Node<S>>) {

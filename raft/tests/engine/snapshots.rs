@@ -498,8 +498,8 @@ fn an_older_node_that_is_no_member_stops_no_purge() {
 }
 
 #[test]
-fn a_leaders_snapshot_takes_the_place_of_a_newer_damaged_one() {
-    let (last, id) = (LogId::new(1, 4), LogId::new(5, 5));
+fn a_leaders_snapshot_takes_the_place_of_newer_damaged_ones() {
+    let [last, middle, id] = [(1, 4), (5, 5), (5, 6)].map(|(term, index)| LogId::new(term, index));
     let all = of_three(GOLDEN, last);
     let whole = Body::Snapshot { part: Box::new(SnapshotPart { last, file_bytes: all.len() as u64, offset: 0, bytes: all }) };
     let send = |member: &mut Member<Kv>, body| {
@@ -508,12 +508,17 @@ fn a_leaders_snapshot_takes_the_place_of_a_newer_damaged_one() {
     };
     let mut member = Member::new(1, 3, Kv::default());
     member.config.raft.snapshots.trailing_entries = 9;
+    member.config.raft.snapshots.retained = 2;
     member.restart();
     send(&mut member, whole.clone());
-    send(&mut member, Body::Append { prev: last, entries: [Entry { id, payload: Payload::Noop }].into(), commit: id.index });
-    assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: id.index });
-    let name = snapshots(&member).pop().expect("it is kept");
-    member.files.get_mut(&name).expect("it is there")[70] ^= 1;
+    for (prev, id) in [(last, middle), (middle, id)] {
+        send(&mut member, Body::Append { prev, entries: [Entry { id, payload: Payload::Noop }].into(), commit: id.index });
+        assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: id.index });
+    }
+    for name in snapshots(&member) {
+        member.files.get_mut(&name).expect("it is there")[70] ^= 1;
+    }
+    member.config.raft.snapshots.retained = 1;
     member.restart();
     assert!(member.node.core().expect("it runs").lacks_state());
 
@@ -521,4 +526,22 @@ fn a_leaders_snapshot_takes_the_place_of_a_newer_damaged_one() {
     send(&mut member, whole);
     member.restart();
     assert_eq!(member.node.applied(), last.index);
+}
+
+#[test]
+fn each_step_of_a_start_keeps_the_snapshot_that_covers_a_damaged_entry() {
+    let mut member = leader();
+    member.config.raft.snapshots.trailing_entries = 100;
+    member.restart();
+    member.lead();
+    member.answers(Request::Snapshot);
+    let (_, log) = member.files.iter_mut().find(|(name, _)| name.0.ends_with(".log")).expect("a segment");
+    let at = log.windows(3).position(|bytes| bytes == b"one").expect("the value");
+    log[at] ^= 1;
+    let names = snapshots(&member);
+    member.begin_restart();
+    while member.disk_works_once() {
+        assert!(member.files.contains_key(&names[0]), "a crash now would lose it");
+    }
+    assert_eq!(member.node.applied(), LogIndex(4));
 }

@@ -221,12 +221,14 @@ impl Recovery {
     /// Names the snapshots anew whose names may not be durable. A sync of the folder must follow.
     ///
     /// A crash between the two renames loses the snapshot. So the oldest state that the log continues stays as it is. Its name is
-    /// durable, because everything older was removed only after its sync.
+    /// durable, because everything older was removed only after its sync. Snapshots beside a damaged log stay, too: they may be
+    /// all that is left of an entry.
     fn renew_snapshots(&self) -> impl Iterator<Item = DiskOp> {
         let (log, all) = (&self.replay.log, || self.folder.snapshots.iter().map(|(last, _)| *last));
         let oldest = all().chain([LogId::default()]).filter(|last| log.holds(*last)).min();
         let certain = oldest.max(self.replay.published.as_ref().map(|(_, header)| header.last));
-        all().filter(move |last| oldest.is_some() && Some(*last) > certain).flat_map(|last| {
+        let can_be_spared = move |last: LogId| oldest.is_some() && !(log.is_damaged() && log.holds(last));
+        all().filter(move |last| can_be_spared(*last) && Some(*last) > certain).flat_map(|last| {
             let (file, draft) = (file_name(last), draft_name(last));
             [DiskOp::Rename { from: file.clone(), to: draft.clone() }, DiskOp::Rename { from: draft, to: file }]
         })
