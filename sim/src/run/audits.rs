@@ -11,7 +11,7 @@ use squall_raft::observation::Observation;
 use squall_raft::process::FileName;
 use squall_raft::store::names::Owner;
 use squall_raft::store::snapshot::file_name;
-use squall_raft::types::{LogIndex, NodeId};
+use squall_raft::types::{LogId, LogIndex, NodeId};
 
 use super::Run;
 use super::clients::subject::Subject;
@@ -64,6 +64,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         if let Observation::Recovered { .. } = observation {
             let restored = self.arena.with_process(node, |process| Some(file_name(process.core()?.snapshot()))).flatten();
             self.audit_synced(node, |file| matches!(Owner::of(file), Owner::Segment(_)) || restored.as_ref() == Some(file));
+            let lost = self.arena.with_process(node, |process| process.core().map(lost_entries)).flatten();
+            self.judge.damage.started(node.0, lost.unwrap_or_default());
         }
         if let Observation::SnapshotTaken { last } | Observation::LogReplaced { last, .. } = observation {
             let snapshot = file_name(last);
@@ -137,4 +139,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             self.found_in(node, &error);
         }
     }
+}
+
+/// The entries whose payloads a node has lost.
+fn lost_entries(core: &Core) -> Vec<LogId> {
+    std::iter::successors(core.log().lost_behind(LogIndex(0)), |id| core.log().lost_behind(id.index)).collect()
 }

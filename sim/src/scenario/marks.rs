@@ -140,6 +140,7 @@ marks! {
     FaultSuppressedByAtlas = "fault_suppressed_by_atlas": "The atlas forbade a disk fault that no cluster survives.",
     CoreSmallerThanCluster = "core_smaller_than_cluster": "Permanent faults or damaged disks left some nodes outside the core.",
     LeaderOutsideCore = "leader_outside_core": "A node outside the core led at the end of the safety phase.",
+    DamagedTailRemoved = "damaged_tail_removed": "An elected candidate removed a damaged entry that a quorum lacks.",
 }
 
 impl Mark {
@@ -183,9 +184,12 @@ impl Mark {
             }
             Self::FsyncLied => &[Capability::LyingFsync],
             Self::PromiseBroken => &[Capability::LyingFsync, Capability::DiskErrors, Capability::Misdirection],
-            Self::DamageMended | Self::DamageReplaced | Self::BitsRotted | Self::RotReported | Self::RotFoundByReading => {
-                &[Capability::BitRot, Capability::RotAt]
-            }
+            Self::DamageMended
+            | Self::DamagedTailRemoved
+            | Self::DamageReplaced
+            | Self::BitsRotted
+            | Self::RotReported
+            | Self::RotFoundByReading => &[Capability::BitRot, Capability::RotAt],
             Self::ReadWentAstray | Self::WriteWentAstray | Self::MisdirectedWriteReported => &[Capability::Misdirection],
             Self::FaultSuppressedByAtlas => {
                 &[Capability::BitRot, Capability::Misdirection, Capability::Wipe, Capability::LyingFsync, Capability::DiskErrors]

@@ -16,7 +16,7 @@ use squall_raft::types::{BootNumber, ClusterId, LogIndex, NodeId, Peer, Term};
 pub(super) const TERM: Term = Term(1 << 20);
 
 /// A node that no cluster has.
-const UNKNOWN: NodeId = NodeId(999);
+pub(super) const UNKNOWN: NodeId = NodeId(999);
 
 /// One connection.
 #[derive(Clone)]
@@ -116,7 +116,8 @@ fn members(client: &Hello, (from, to): (Peer, Peer), limits: &Limits) -> Vec<Vis
     greeted.into_iter().map(late).chain(refused).collect()
 }
 
-const fn other(cluster: ClusterId) -> ClusterId {
+/// Another cluster.
+pub(super) const fn other(cluster: ClusterId) -> ClusterId {
     ClusterId(!cluster.0)
 }
 

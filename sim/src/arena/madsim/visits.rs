@@ -12,6 +12,8 @@ use squall_checkers::violation::{Property, Violation};
 use squall_raft::applier::StateMachine;
 use squall_raft::node::request::Request;
 use squall_raft::server::Server;
+use squall_raft::server::client::{Client, Options};
+use squall_raft::server::dialling::Trouble;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::limits::limits;
@@ -51,16 +53,15 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             self.receive(at, server, visitor, limits.keepalive_ns).map_err(|what| format!("meets {who}, and {what}"))
         };
         let received = visitors::all(&host.config.raft, &limits, peer).into_iter().try_for_each(receive);
-        let what = received.and_then(|()| self.fall_silent(at)).err()?;
+        let what = received.and_then(|()| self.be_mistaken(at)).and_then(|()| self.fall_silent(at)).err()?;
         Some(Violation::new(Property::Transport, format!("after the run, node {} {what}", host.id)))
     }
 
     fn receive(&self, at: usize, server: &Server<M, env::SimEnv>, visitor: Visitor, beat_ns: u64) -> Result<(), String> {
         let Visitor { is_greeted, stays_ns: (min_ns, max_ns), counter, .. } = visitor;
         let before = counter(&server.stats());
-        let clients = self.runtime.handle().get_node(self.clients).expect("the clients' machine");
-        let visit = self.runtime.block_on(clients.spawn(visit(env::address(at), visitor, Duration::from_nanos(beat_ns))));
-        let (was_greeted, stayed) = visit.expect("nobody aborts it").map_err(|error| format!("cannot be reached: {error}"))?;
+        let visit = self.as_client(visit(env::address(at), visitor, Duration::from_nanos(beat_ns)));
+        let (was_greeted, stayed) = visit.map_err(|error| format!("cannot be reached: {error}"))?;
         if stayed > Duration::from_nanos(max_ns + SLACK_NS) {
             Err(format!("keeps the connection, expected its end within {max_ns} ns"))
         } else if stayed < Duration::from_nanos(min_ns.saturating_sub(SLACK_NS)) {
@@ -74,6 +75,30 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         } else {
             Ok(())
         }
+    }
+
+    /// Lets clients dial a server in place of another member. They must name the mistake.
+    fn be_mistaken(&self, at: usize) -> Result<(), String> {
+        let right = gateway::options(at, &self.hosts[at].config.raft);
+        for wrong in
+            [Options { cluster: visitors::other(right.cluster), ..right.clone() }, Options { node: visitors::UNKNOWN, ..right }]
+        {
+            let env = env::SimEnv::of_clients(&self.shared, self.hosts.len());
+            let trouble = self.as_client(async move {
+                let client = Client::new(env, wrong);
+                client.ask(Request::Members, SLACK_NS).await.err().and_then(|_| client.trouble())
+            });
+            if !matches!(trouble, Some(Trouble::Stranger { .. })) {
+                return Err(format!("greets a client that means another member, which reports {trouble:?}"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a task on the clients' machine.
+    fn as_client<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> T {
+        let clients = self.runtime.handle().get_node(self.clients).expect("the clients' machine");
+        self.runtime.block_on(clients.spawn(task)).expect("nobody aborts it")
     }
 
     /// Pauses a server with an open request. Its client must give the connection up.

@@ -8,6 +8,7 @@ mod claims;
 pub mod cluster;
 mod commands;
 mod compaction;
+mod damage;
 pub(in crate::run) mod disks;
 mod elections;
 pub(in crate::run) mod marks;
@@ -20,6 +21,7 @@ pub(in crate::run) mod releases;
 mod reports;
 mod sessions;
 pub(in crate::run) mod shadow;
+mod shipments;
 mod stability;
 
 use std::collections::BTreeMap;
@@ -47,6 +49,7 @@ use crate::run::judge::claims::Taken;
 use crate::run::judge::cluster::Cluster;
 use crate::run::judge::commands::Commands;
 use crate::run::judge::compaction::Compaction;
+use crate::run::judge::damage::Damage;
 use crate::run::judge::disks::Disks;
 use crate::run::judge::elections::Elections;
 use crate::run::judge::marks::{End, Marks};
@@ -58,6 +61,7 @@ use crate::run::judge::reads::Reads;
 use crate::run::judge::releases::Releases;
 use crate::run::judge::sessions::Sessions;
 use crate::run::judge::shadow::ShadowLog;
+use crate::run::judge::shipments::Shipments;
 use crate::run::judge::stability::Stability;
 use crate::scenario::{Event, Mark};
 use crate::world::{Observer, WorldEvent};
@@ -97,6 +101,8 @@ pub struct Judge {
     pub(in crate::run) to_audit: Vec<(u64, u64, Observation)>,
     /// Members of the first release, in an arena that has such.
     pub(in crate::run) releases: Releases,
+    /// Damaged entries with which nodes have started.
+    pub(in crate::run) damage: Damage,
     watch: Watch,
     checker: RaftChecker,
     taken: Option<Taken>,
@@ -105,6 +111,7 @@ pub struct Judge {
     reads: Reads,
     commands: Commands,
     sessions: Sessions,
+    shipments: Shipments,
     quorums: Quorums,
     stability: Stability,
     elections: Elections,
@@ -148,6 +155,8 @@ impl Judge {
             reads: Reads::default(),
             commands: Commands::default(),
             sessions: Sessions::default(),
+            shipments: Shipments::default(),
+            damage: Damage::default(),
             quorums: Quorums::new(plan),
             releases: Releases::default(),
             stability: Stability::new(plan),
@@ -302,8 +311,16 @@ impl Judge {
         let broken = self.stability.sent(at_ns, node, message).or_else(|| self.pipelines.sent(node, message));
         let broken = broken.or_else(|| self.elections.sent(at_ns, node, message)).or_else(|| self.reads.sent(node, message));
         let broken = broken.or_else(|| self.quorums.sent(at_ns, node, message)).or_else(|| self.compaction.sent(node, message));
+        let broken = broken.or_else(|| self.damage.sent(node, message, self.checker.last_committed()));
         if let Some(broken) = broken.or_else(|| self.operators.sent(at_ns, node, message)) {
             self.violation.get_or_insert(broken);
+        }
+        // A leader's records begin anew when the members change.
+        if let Body::Snapshot { part } = &message.body
+            && !self.has_regrouped
+        {
+            let needless = self.shipments.sent(&message.envelope, part, self.pipelines.acknowledged(node, to, term));
+            self.found(needless);
         }
         if matches!(message.body, Body::Heartbeat { .. }) && self.violation.is_none() {
             self.violation = self.obligations.sent_heartbeat(node, at_ns);

@@ -22,6 +22,7 @@ impl Judge {
                 let alone = judge.quorums.observed(at_ns, node, observation);
                 let too_new = judge.releases.observed(node, observation);
                 judge.found(unstable.or(changed).or(early).or(alone).or(too_new));
+                judge.damage.observed(node, observation);
                 if is_rare(observation) {
                     judge.to_audit.push((node, at_ns, *observation));
                 }
@@ -79,6 +80,8 @@ impl Judge {
             Observation::Truncated { last, from } => {
                 self.may_have_regrouped(node);
                 self.checked(|judge| {
+                    let is_candidate = judge.cluster.get(node).is_some_and(|view| view.role == RoleKind::Candidate);
+                    judge.marks.hit_if(is_candidate, Mark::DamagedTailRemoved);
                     judge.marks.truncated(node, last.0, from.0, &judge.cluster);
                     judge.see(at_ns, number, &Seen::Truncate { node, last_index: last.0 });
                 });
