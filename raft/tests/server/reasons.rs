@@ -98,17 +98,18 @@ async fn members_too_far_apart_for_their_timings_say_so() {
     let here = addresses::<3>();
     let mut there = Vec::new();
     for address in &here {
-        there.push(distant(address.clone(), Duration::from_millis(160)).await);
+        // Far beyond the longest election timeout. Otherwise a stall of this thread lets an answer count as in time.
+        there.push(distant(address.clone(), Duration::from_millis(500)).await);
     }
     let mut servers = Vec::new();
     for (me, listen) in (1..).zip(&here) {
         let mut setup = Setup::voter(me, &there);
         setup.listen.clone_from(listen);
         setup.raft.timing = Timing::default();
-        setup.limits = Limits::for_config(&setup.raft);
+        setup.limits = Limits { handshake_ns: 750_000_000, ..Limits::for_config(&setup.raft) };
         servers.push(setup.start(&folder.join(me.to_string())).await);
     }
-    log.until(&["WARN", "no leader for", "node 2 answers after 3", "`timing.election_timeout_min_ns` at 150 ms"]).await;
+    log.until(&["WARN", "no leader for", "node 2 answers after 1", "`timing.election_timeout_min_ns` at 150 ms"]).await;
     assert_eq!(log.count(&["leads term"]), 0);
 }
 
