@@ -67,7 +67,7 @@ properties! {
     Monotone = "monotone": "A node's term, commit index and applied index never go back.", needs [NodeOrder];
     // A disk that still holds everything that it has promised is no reason to give up.
     Recoverability = "recoverability": "A node gives up only if its disk gave it a reason, and says what it has lost.", needs [NodeOrder, GhostDisks];
-    ExactlyOnce = "exactly-once": "A command of a session takes effect at most once. A session ends only if it is unused, or the table is full.", needs [NodeOrder];
+    ExactlyOnce = "exactly-once": "A command of a session takes effect at most once. A session ends only if it is unused, or the table is full. Sessions end in the order of their last use.", needs [NodeOrder];
     Transport = "transport": "Streams deliver each message at most once, unchanged and in the order of its lane. Connections last while nothing disturbs them.", needs [Streams];
     Bounded = "bounded": "What waits or is kept in memory keeps to its limit, and is counted right. A node leaves no work undone that it could do now.", needs [NodeOrder];
     Linearizability = "linearizability": "Clients see one order of all operations that respects real time.", needs [ClientHistory];
