@@ -52,10 +52,10 @@ jobs:
       fail-fast: false
       matrix:
         # Each job draws a sample of its own.
-        sample: [one, another]
+        sample: [1, 2, 3, 4]
     steps:
       - uses: actions/checkout@v4
-      - run: ci/mutants 20 --tests
+      - run: ci/mutants 40 --tests
       - uses: actions/upload-artifact@v4
         if: always()
         with:
