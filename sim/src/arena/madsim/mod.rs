@@ -15,6 +15,7 @@ mod audit;
 mod cluster_client;
 mod cluster_gateway;
 mod control;
+mod defences;
 mod dials;
 mod emit;
 mod env;
@@ -28,7 +29,6 @@ mod stream;
 mod tap;
 mod transport;
 mod visitors;
-mod visits;
 mod wire;
 
 use std::collections::{BTreeMap, VecDeque};

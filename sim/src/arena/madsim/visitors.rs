@@ -1,6 +1,6 @@
 //! Connections that break the protocol, and what a server must do with each. No honest member or client shows these defences.
 //!
-//! Not here: the visits themselves ([`super::visits`]).
+//! Not here: the visits themselves ([`super::defences`]).
 
 use bytes::BytesMut;
 use squall_raft::config::Config;
@@ -19,7 +19,6 @@ pub(super) const TERM: Term = Term(1 << 20);
 pub(super) const UNKNOWN: NodeId = NodeId(999);
 
 /// One connection.
-#[derive(Clone)]
 pub(super) struct Visitor {
     /// A description for reports.
     pub who: &'static str,

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use squall_checkers::violation::{Property, Violation};
 
 /// The last entries that name a session.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 struct Used {
     /// Its last command that took effect.
     applied: u64,

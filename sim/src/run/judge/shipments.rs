@@ -3,7 +3,7 @@
 //! * A follower that has acknowledged all entries of a snapshot gets it only if it has reported damage.
 //! * A part is sent again only if the follower asks for it, or has answered several heartbeats in its place.
 //!
-//! Not here: appends ([`super::pipelines`]).
+//! A run is judged only until its members change. Not here: appends ([`super::pipelines`]).
 
 use std::collections::BTreeMap;
 
