@@ -9,7 +9,7 @@ use super::Fault;
 use super::format::{FileHeader, HeaderFault, SECTOR_BYTES};
 use super::reader::{Frame, Reader, Step};
 use super::recovery::READ_BYTES;
-use super::recovery::tail::last_nonzero;
+use super::zeros::last_nonzero;
 
 const SECTOR: u64 = SECTOR_BYTES as u64;
 

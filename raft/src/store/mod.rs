@@ -37,6 +37,9 @@ pub mod snapshot;
 
 pub mod writer;
 
+#[doc(hidden)]
+pub mod zeros;
+
 mod body;
 
 pub mod reader;

@@ -3,7 +3,6 @@
 //! Not here: their bytes ([`super::format`]), the decision that one is full ([`super::wal`]).
 
 use std::collections::VecDeque;
-use std::sync::LazyLock;
 
 use bytes::Bytes;
 
@@ -11,8 +10,8 @@ use super::format::{FileHeader, SECTOR_BYTES};
 use crate::process::{DiskOp, FileName};
 use crate::types::LogIndex;
 
-/// The zeros of one write. All such writes share this buffer.
-static ZEROS: LazyLock<Bytes> = LazyLock::new(|| vec![0; 1 << 20].into());
+/// The most zeros in one write.
+const ZEROS_MAX: usize = 1 << 20;
 
 /// The full segments, oldest first. The segment that is being written is not among them.
 #[derive(Clone, Debug, Default)]
@@ -105,8 +104,9 @@ pub(super) fn make_of(header: &FileHeader, file: &FileName, bytes: u64) -> VecDe
 
 /// Overwrites `len` bytes with zeros, from the offset `from` on.
 pub(super) fn zeros(file: &FileName, from: u64, len: u64) -> impl Iterator<Item = DiskOp> + '_ {
-    (0..len).step_by(ZEROS.len()).map(move |at| {
-        let bytes = usize::try_from(len - at).map_or_else(|_| ZEROS.clone(), |rest| ZEROS.slice(..rest.min(ZEROS.len())));
+    (0..len).step_by(ZEROS_MAX).map(move |at| {
+        let len = usize::try_from(len - at).unwrap_or(usize::MAX).min(ZEROS_MAX);
+        let bytes = super::zeros::shared(len).expect("more than these are shared");
         DiskOp::Write { file: file.clone(), offset: from + at, bytes }
     })
 }

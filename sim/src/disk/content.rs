@@ -7,12 +7,12 @@
 
 use std::sync::Arc;
 
+use squall_raft::store::zeros::last_nonzero;
+
 /// The maximum length of a file. A write at an absurd offset is refused, so it allocates no memory.
 pub(super) const FILE_LEN_MAX: u64 = 1 << 30;
 
 const PAGE: usize = 16 * 1024;
-
-static ZEROS: [u8; PAGE] = [0; PAGE];
 
 /// Up to [`PAGE`] bytes; those behind its end are zero. A log grows at its end, so its pages need not be filled with
 /// zeros before they are written.
@@ -184,7 +184,7 @@ impl Content {
 
 #[inline]
 fn is_zero(bytes: &[u8]) -> bool {
-    bytes[0] == 0 && *bytes == ZEROS[..bytes.len()]
+    bytes[0] == 0 && last_nonzero(bytes).is_none()
 }
 
 fn split(position: u64) -> (usize, usize) {
@@ -210,7 +210,7 @@ fn write_page(page: &mut ContentPage, at: usize, bytes: &[u8]) {
 }
 
 fn without_zeros(page: &ContentPage) -> &[u8] {
-    &page[..page.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)]
+    &page[..last_nonzero(page).map_or(0, |last| last + 1)]
 }
 
 #[cfg(test)]

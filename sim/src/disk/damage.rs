@@ -7,6 +7,8 @@
 //!
 //! Not here: the choice of the affected operations (`fault`).
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use squall_raft::process::{DiskError, FileName};
 
@@ -30,7 +32,7 @@ impl Disk {
             return true;
         }
         let due = self.folder.due();
-        let is_whole = |id: FileId| self.files[id.at()].as_ref().is_none_or(File::is_intact);
+        let is_whole = |id: FileId| self.files[id.at()].as_deref().is_none_or(File::is_intact);
         due.iter().all(|(name, id)| self.folder.live.get(name) == Some(id) && is_whole(id))
     }
 
@@ -66,7 +68,7 @@ impl Disk {
             let total: u64 = spans.iter().map(|(_, from, to)| to - from).sum();
             let Some((id, position)) = place(&spans, below(draw(2 * n), total)) else { break };
             let mask = 1 << (draw(2 * n + 1) & 7);
-            let Some(file) = &mut self.files[id.at()] else { continue };
+            let Some(file) = self.files[id.at()].as_mut().map(Arc::make_mut) else { continue };
             if file.rot(position, mask, outside_atlas) { flipped += 1 } else { spared += 1 }
         }
         if (flipped, spared) == (0, 0) { FaultOutcome::Nothing } else { FaultOutcome::Rotted { flipped, spared } }
@@ -75,14 +77,14 @@ impl Disk {
     /// The part of a byte range that a file has on the medium.
     pub(super) fn span_in(&self, file: &FileName, (from, to): (u64, u64)) -> Option<(FileId, u64, u64)> {
         let id = self.folder.media.get(file)?;
-        let to = to.min(self.files[id.at()].as_ref()?.media.data_len());
+        let to = to.min(self.files[id.at()].as_deref()?.media.data_len());
         (from < to).then_some((id, from, to))
     }
 
     /// The byte ranges that may rot, by file.
     pub(super) fn spans(&self, within_ppm: (u32, u32)) -> impl Iterator<Item = (FileId, u64, u64)> {
         self.folder.media.iter().filter_map(move |(_, id)| {
-            let data = self.files[id.at()].as_ref()?.media.data_len();
+            let data = self.files[id.at()].as_deref()?.media.data_len();
             let part = |ppm: u32| below_ppm(data, ppm);
             let (from, to) = (part(within_ppm.0), part(within_ppm.1));
             (from < to).then_some((id, from, to))
@@ -105,7 +107,7 @@ impl Disk {
             .media
             .iter()
             .filter_map(|(_, id)| {
-                let file = self.files[id.at()].as_ref()?;
+                let file = self.files[id.at()].as_deref()?;
                 let limit = if outside_atlas { file.media.data_len() } else { file.latest.from() };
                 (len > 0 && len <= limit).then(|| (id, 0, (limit - len) / SECTOR + 1))
             })
@@ -116,12 +118,12 @@ impl Disk {
         if id == own && at < offset + len && offset < at + len {
             return Ok(false);
         }
-        if let Some(target) = &mut self.files[id.at()] {
+        if let Some(target) = self.files[id.at()].as_mut().map(Arc::make_mut) {
             target.part();
             target.scarred = true;
             target.media.write(at, bytes);
         }
-        let file = self.files[own.at()].as_mut().ok_or(DiskError::NotFound)?;
+        let file = self.files[own.at()].as_mut().map(Arc::make_mut).ok_or(DiskError::NotFound)?;
         file.write(stamp, offset, bytes.clone())?;
         file.part();
         if let Some(Pending { hold, .. }) = file.edits.last_mut() {
@@ -147,12 +149,12 @@ impl Disk {
             .folder
             .live
             .iter()
-            .filter_map(|(_, id)| Some((id, 0, self.files[id.at()].as_ref()?.media.data_len().div_ceil(SECTOR))))
+            .filter_map(|(_, id)| Some((id, 0, self.files[id.at()].as_deref()?.media.data_len().div_ceil(SECTOR))))
             .collect();
         let total: u64 = spans.iter().map(|(_, from, to)| to - from).sum();
         (0..TRIES).find_map(|n| {
             let (id, sector) = place(&spans, below(draw(stamp, n, Field::AstrayFrom), total))?;
-            let mut wrong = self.files[id.at()].as_ref()?.read(sector * SECTOR, right.len() as u64).to_vec();
+            let mut wrong = self.files[id.at()].as_deref()?.read(sector * SECTOR, right.len() as u64).to_vec();
             wrong.resize(right.len(), 0);
             let first = wrong.len().min(512);
             let shows = wrong[..first] != right[..first] && wrong[..first].iter().any(|byte| *byte != 0);

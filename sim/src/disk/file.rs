@@ -8,6 +8,7 @@
 
 use bytes::Bytes;
 use squall_raft::process::DiskError;
+use squall_raft::store::zeros;
 
 use super::content::{Content, FILE_LEN_MAX};
 use super::device::Field;
@@ -289,7 +290,7 @@ impl File {
         let len = usize::try_from(len).expect("files are shorter than 1 GiB");
         if self.edits.is_empty()
             && self.media.is_unwritten_from(offset)
-            && let Some(zeros) = super::zeros::shared(len)
+            && let Some(zeros) = zeros::shared(len)
         {
             return zeros;
         }
@@ -356,7 +357,7 @@ impl Edit {
 impl Disk {
     /// The total size of all files. A removed file frees its bytes.
     pub(super) fn used_bytes(&self) -> u64 {
-        self.folder.live.iter().filter_map(|(_, id)| self.files[id.at()].as_ref()).map(|file| file.len).sum()
+        self.folder.live.iter().filter_map(|(_, id)| self.files[id.at()].as_deref()).map(|file| file.len).sum()
     }
 
     /// Limits the further growth of all files to this many bytes. `None` removes the limit.

@@ -24,7 +24,8 @@ mod order;
 mod power;
 #[cfg(test)]
 mod tests;
-pub(crate) mod zeros;
+
+use std::sync::Arc;
 
 use squall_raft::process::{DiskError, DiskOp, DiskReply, FileName};
 
@@ -70,7 +71,8 @@ type Draw<'a> = dyn Fn(Stamp, u64, Field) -> u64 + 'a;
 /// ```
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
-    files: Vec<Option<File>>,
+    /// Clones share each file until it changes, because the arena `madsim` clones the disk at each sync.
+    files: Vec<Option<Arc<File>>>,
     folder: Folder,
     /// The first place in `files` that may be free.
     free_from: usize,
@@ -151,18 +153,18 @@ impl Disk {
     /// The promised content of a file; `None` if its name is not promised.
     #[must_use]
     pub fn promised(&self, file: &FileName) -> Option<&Content> {
-        self.folder.promised().get(file).and_then(|id| self.files[id.at()].as_ref()).map(File::promised)
+        self.folder.promised().get(file).and_then(|id| self.files[id.at()].as_deref()).map(File::promised)
     }
 
     /// Every promised file in ascending order of names.
     pub fn promised_files(&self) -> impl Iterator<Item = (&FileName, &Content)> {
-        self.folder.promised().iter().filter_map(|(name, id)| Some((name, self.files[id.at()].as_ref()?.promised())))
+        self.folder.promised().iter().filter_map(|(name, id)| Some((name, self.files[id.at()].as_deref()?.promised())))
     }
 
     /// The content of a file on the medium, promised or not; `None` if the medium does not have its name.
     #[must_use]
     pub fn media(&self, file: &FileName) -> Option<&Content> {
-        self.folder.media.get(file).and_then(|id| self.files[id.at()].as_ref()).map(|file| &file.media)
+        self.folder.media.get(file).and_then(|id| self.files[id.at()].as_deref()).map(|file| &file.media)
     }
 
     /// The number of changes to files and the folder that a power loss could undo.
@@ -186,13 +188,13 @@ impl Disk {
 
     fn file(&self, name: &FileName) -> Result<&File, DiskError> {
         let id = self.folder.live.get(name).ok_or(DiskError::NotFound)?;
-        self.files[id.at()].as_ref().ok_or(DiskError::NotFound)
+        self.files[id.at()].as_deref().ok_or(DiskError::NotFound)
     }
 
     #[inline]
     fn file_mut(&mut self, name: &FileName) -> Result<&mut File, DiskError> {
         let id = self.folder.live.get(name).ok_or(DiskError::NotFound)?;
-        self.files[id.at()].as_mut().ok_or(DiskError::NotFound)
+        self.files[id.at()].as_mut().map(Arc::make_mut).ok_or(DiskError::NotFound)
     }
 
     fn create(&mut self, name: &FileName, stamp: Stamp) -> Result<(), DiskError> {
@@ -207,7 +209,7 @@ impl Disk {
         if free == self.files.len() {
             self.files.push(None);
         }
-        self.files[free] = Some(File::default());
+        self.files[free] = Some(Arc::default());
         self.folder.change(stamp, Change::Link { name: name.clone(), file: FileId::new(free) });
         Ok(())
     }
@@ -244,7 +246,7 @@ impl Disk {
     }
 
     fn list(&self) -> Vec<(FileName, u64)> {
-        let len = |id: FileId| self.files[id.at()].as_ref().map_or(0, |file| file.len);
+        let len = |id: FileId| self.files[id.at()].as_deref().map_or(0, |file| file.len);
         self.folder.live.iter().map(|(name, id)| (name.clone(), len(id))).collect()
     }
 }

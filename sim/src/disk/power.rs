@@ -14,6 +14,8 @@
 //!
 //! Not here: the fate of operations in flight (`device`).
 
+use std::sync::Arc;
+
 use super::content::Content;
 use super::device::Field;
 use super::directory::Folder;
@@ -99,7 +101,7 @@ impl Disk {
         let kept_ppm = usize::try_from(below(style, KEPT_PPM.len() as u64)).map_or(0, |at| KEPT_PPM[at]);
         let mut failing = Failing { kept_ppm, draw, loss: PowerLoss::default(), broken: 0 };
         failing.folder(&mut self.folder);
-        for file in self.files.iter_mut().flatten() {
+        for file in self.files.iter_mut().flatten().map(Arc::make_mut) {
             failing.file(file);
         }
         self.collect();

@@ -6,8 +6,7 @@
 //! Not here: the encoding of events (`encode`), and when they are folded (`trace`).
 
 use squall_raft::hash_encoding::Sink;
-
-use crate::disk::zeros;
+use squall_raft::store::zeros::last_nonzero;
 
 /// From this length on, a string of zeros is folded by its length alone.
 const LONG_BYTES: usize = 256 << 10;
@@ -100,7 +99,7 @@ impl Sink for Fold {
         let Some(last) = value.last_chunk() else {
             return self.short(value);
         };
-        if value.len() >= LONG_BYTES && zeros::are_all(value) {
+        if value.len() >= LONG_BYTES && last_nonzero(value).is_none() {
             return;
         }
         let (blocks, rest) = value.as_chunks();

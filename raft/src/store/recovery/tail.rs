@@ -4,6 +4,7 @@
 
 use crate::store::format::SECTOR_BYTES;
 use crate::store::reader::{Frame, Invalid, Reader};
+use crate::store::zeros::last_nonzero;
 use crate::types::BootNumber;
 
 /// Bytes that are not an intact frame and may be torn. The bytes behind them decide.
@@ -75,33 +76,6 @@ impl Tail {
             Suspect::Payload(_) | Suspect::Identifiers(Invalid { end: Some(_), .. }) => last_nonzero(bytes).is_some(),
             Suspect::Identifiers(_) => bytes.chunks(SECTOR_BYTES).any(|sector| reader.is_later_frame(sector)),
             Suspect::Unfinished => false,
-        }
-    }
-}
-
-/// Position of the last byte that is not zero. Most of these bytes were never written, so zeros are skipped in blocks.
-pub(in crate::store) fn last_nonzero(bytes: &[u8]) -> Option<usize> {
-    const BLOCK: usize = 4096;
-    static ZEROS: [u8; BLOCK] = [0; BLOCK];
-    let block = bytes.chunks(BLOCK).rposition(|block| *block != ZEROS[..block.len()])?;
-    let start = block * BLOCK;
-    let within = bytes[start..].iter().take(BLOCK).rposition(|byte| *byte != 0)?;
-    Some(start + within)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_last_byte_that_is_not_zero_is_found_wherever_it_is() {
-        assert_eq!(last_nonzero(&[]), None);
-        assert_eq!(last_nonzero(&[0; 10_000]), None);
-        for at in [0, 1, 4095, 4096, 8191, 9_999] {
-            let mut bytes = vec![0; 10_000];
-            bytes[0] = 1;
-            bytes[at] = 1;
-            assert_eq!(last_nonzero(&bytes), Some(at));
         }
     }
 }
