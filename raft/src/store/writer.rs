@@ -298,3 +298,43 @@ impl Sectors<'_> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::membership::{ADDRESS_BYTES_MAX, Configuration, Detail, Details};
+    use crate::types::{Incarnation, LogIndex, NodeId};
+
+    fn body_bytes(item: &Persist) -> u64 {
+        let (records, payload_bytes) = FrameWriter::default().measure([item].into_iter());
+        u64::from(records) * RECORD_HEADER_BYTES as u64 + payload_bytes
+    }
+
+    fn append(payloads: impl IntoIterator<Item = Payload>) -> Persist {
+        let entries = (1..).zip(payloads).map(|(index, payload)| Entry { id: LogId::new(1, index), payload });
+        Persist::Append(entries.collect::<Vec<_>>().into())
+    }
+
+    #[test]
+    fn the_bound_of_a_body_is_exact_without_configurations() {
+        let entries = append([Payload::Noop, Payload::Command(Bytes::new()), Payload::Command(vec![7; 900].into())]);
+        for item in [entries, Persist::HardState(HardState::default()), Persist::Truncate { last: LogIndex(1) }] {
+            assert_eq!(body_bytes_at_most(&item), body_bytes(&item), "{item:?}");
+        }
+    }
+
+    /// Each member is in both sets of voters, and has the longest address.
+    #[test]
+    fn the_bound_of_a_body_holds_for_the_longest_configurations() {
+        for count in [1, 2, 7] {
+            let (nodes, incarnation) = (|| (1..=count).map(NodeId), Incarnation(1));
+            let detail =
+                |node| Detail { node, incarnation, is_witness: false, address: Some("a".repeat(ADDRESS_BYTES_MAX).into()) };
+            let details = Details { latest: incarnation, members: nodes().map(detail).collect() };
+            let joint = Configuration::from_parts(nodes(), nodes(), []).expect("voters").with_details(details).expect("members");
+            let item = append([Payload::Configuration(joint.into())]);
+            let (bound, bytes) = (body_bytes_at_most(&item), body_bytes(&item));
+            assert!((bytes..2 * bytes).contains(&bound), "found a bound of {bound} for {bytes} bytes");
+        }
+    }
+}

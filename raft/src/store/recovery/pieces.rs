@@ -129,3 +129,56 @@ pub(super) fn hold(held: &mut Vec<u8>, piece: &mut &[u8], needed: u64) -> bool {
     *piece = later;
     now.len() == missing
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::Identity;
+    use crate::store::format::{FileHeader, SegmentId};
+    use crate::types::LogIndex;
+
+    /// The shortest frame at whose end a piece ends.
+    const FRAME: u64 = 64 << 10;
+    const PIECE: u64 = 2 * FRAME + FRAME / 2;
+
+    /// The length of the first piece, and the read after it. Lengths of segments do not include their headers.
+    fn plan(frame_bytes: u64, needed: u64, now: u64, then: Option<u64>) -> (u64, Option<DiskOp>) {
+        let segment = SegmentId { base: LogIndex(1), unique: 1 };
+        let listed = |file: &str, bytes| Listed { file: file.into(), segment, bytes: SECTOR + bytes };
+        let (now, then) = (listed("now", now), then.map(|bytes| listed("then", bytes)));
+        let reader = Reader::new(&FileHeader::first(Identity::default(), segment));
+        let mut pieces = Pieces { frame_bytes, ..Pieces::new(PIECE) };
+        let (piece, ahead) = pieces.next(&reader, Vec::new(), needed, &now, then.as_ref());
+        assert_eq!((piece.file, piece.offset), (now.file, SECTOR));
+        (piece.len, ahead.map(Piece::op))
+    }
+
+    fn read(file: &str, behind_header: u64, len: u64) -> Option<DiskOp> {
+        Some(DiskOp::Read { file: file.into(), offset: SECTOR + behind_header, len })
+    }
+
+    #[test]
+    fn pieces_end_with_long_frames() {
+        for (frame_bytes, len) in [(FRAME - SECTOR, PIECE), (FRAME, 2 * FRAME), (3 * FRAME, 3 * FRAME)] {
+            assert_eq!(plan(frame_bytes, SECTOR, 9 * FRAME, None), (len, read("now", len, len)), "frames of {frame_bytes} bytes");
+        }
+    }
+
+    #[test]
+    fn the_next_segment_is_read_ahead_if_no_further_frame_fits() {
+        let (long, next) = (Some(9 * FRAME), || read("then", 0, PIECE));
+        assert_eq!(plan(FRAME, SECTOR, 3 * FRAME - SECTOR, long), (2 * FRAME, next()));
+        assert_eq!(plan(FRAME, SECTOR, 3 * FRAME, long), (2 * FRAME, read("now", 2 * FRAME, FRAME)));
+        assert_eq!(plan(SECTOR, SECTOR, PIECE, long), (PIECE, next()));
+        assert_eq!(plan(SECTOR, SECTOR, PIECE + SECTOR, long), (PIECE, read("now", PIECE, SECTOR)));
+        // The frames differ in length, so the rest may hold one.
+        assert_eq!(plan(FRAME, PIECE, PIECE + SECTOR, long), (PIECE, read("now", PIECE, SECTOR)));
+    }
+
+    #[test]
+    fn nothing_is_read_behind_the_end_of_a_file() {
+        for (then, ahead) in [(None, None), (Some(0), None), (Some(SECTOR), read("then", 0, SECTOR))] {
+            assert_eq!(plan(SECTOR, SECTOR, FRAME, then), (FRAME, ahead));
+        }
+    }
+}

@@ -74,6 +74,25 @@ fn frames_behind_a_lost_sector_are_found() {
 }
 
 #[test]
+fn a_damaged_payload_changes_no_other_finding() {
+    let mut followed = 0;
+    for (name, content) in Sample::live(true, &program()).files() {
+        let intact = walk(content);
+        for (at, frame) in (1..).zip(frames(content)) {
+            let Some(payload) = frame.payload_place(0) else { continue };
+            let mut rotten = content.clone();
+            rotten[small(payload.start)] ^= 1;
+            let mut found = walk(&rotten);
+            let damaged = std::mem::replace(&mut found[at], intact[at].clone());
+            assert!(matches!(damaged, Found::Frame(seen) if (seen.offset, seen.damaged) == (frame.offset, 1)));
+            assert_eq!(found, intact, "{name} at {}", payload.start);
+            followed += usize::from(at + 1 < found.len());
+        }
+    }
+    assert!(followed > 0, "no damaged frame had another one behind it");
+}
+
+#[test]
 fn a_file_that_became_shorter_ends_there() {
     let sample = Sample::live(false, &program());
     let (_, content, whole) = sample.newest();

@@ -15,7 +15,7 @@ use squall_raft::types::{BootNumber, ClusterId, LogId, LogIndex, NodeId, Term};
 
 use crate::store::crash::live;
 use crate::store::disk::{Disk, Draws};
-use crate::store::folders::sample::{Files, Sample, options, recover};
+use crate::store::folders::sample::{Files, Sample, frames, options, recover};
 use crate::store::model::{Do, Ended, Life, Planted};
 
 const CLUSTER: ClusterId = ClusterId(99);
@@ -185,4 +185,20 @@ fn the_new_cluster_needs_another_id() {
     let mut survivor = Survivor::read(options(true), &mut read).expect("a log in order");
     let written = survivor.write(ClusterId(0), BootNumber(1), &mut read, &mut |op| panic!("{op:?} changes something"));
     assert_eq!(written, Err(RevivalError::SameCluster(ClusterId(0))));
+}
+
+/// A log may be larger than the memory. A batch ends with 1 MiB of payloads, or with 4,096 entries.
+#[test]
+fn a_long_log_is_copied_in_batches() {
+    const HALF: usize = 512 << 10;
+    // The vote comes first, and the new members end the last batch.
+    for (sizes, records) in [(vec![HALF, HALF - 1, 1, 5, 5, 5], [1, 3, 4]), (vec![1; 4_097], [1, 4_096, 2])] {
+        let sample = Sample::live(false, &[Do::Vote(None), Do::Append(sizes)]);
+        let (mut old, mut new) = (holding(sample.files()), Disk::default());
+        let mut read = |op: &DiskOp| old.carry_out(op);
+        let mut survivor = Survivor::read(Options { segment_bytes: 4 << 20, ..options(false) }, &mut read).expect("a log");
+        let (identity, last) = survivor.write(CLUSTER, BootNumber(1), &mut read, &mut |op| new.carry_out(op)).expect("a copy");
+        assert_eq!(frames(&new.only().1).iter().map(|frame| frame.header.records).collect::<Vec<_>>(), records);
+        assert!(entries(&boot(&mut new, identity)) == expected(&recover(sample.files()).0.expect("a log"), last));
+    }
 }
