@@ -478,6 +478,17 @@ mod tests {
         assert_eq!(progress.next, LogIndex(6), "never below what is known to match");
     }
 
+    #[test]
+    fn a_rejection_is_news_only_for_entries_that_are_in_doubt() {
+        let news = |progress: &Progress| (0..12).filter(|prev| progress.rejection_is_news(LogIndex(*prev))).collect::<Vec<_>>();
+        assert_eq!(news(&Progress::new(LogIndex(5))), [4], "a probe asks about one entry");
+        assert!(news(&feeding(300)).is_empty(), "a snapshot asks about none");
+        let mut progress = replicating();
+        assert!(news(&progress).is_empty(), "everything is acknowledged");
+        progress.sent(up_to(8));
+        assert_eq!(news(&progress), [6, 7, 8]);
+    }
+
     /// Takes the next part to read, and sends it. The file has 10 parts of 100 bytes. Returns its offset.
     fn send_part(progress: &mut Progress) -> Option<u64> {
         let (last, offset) = progress.take_wanted_part()?;

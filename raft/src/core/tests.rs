@@ -1,9 +1,10 @@
-//! Sums and times that no effect shows, in a core that is its own quorum.
+//! Sums, times and positions that no effect shows, in a single core.
 
 use super::*;
 use crate::entry::{Entry, Payload};
+use crate::message::{Body, Envelope, Message};
 use crate::process::RequestId;
-use crate::types::ClusterId;
+use crate::types::{ClusterId, Peer};
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -44,4 +45,36 @@ fn a_disk_that_ends_the_parts_of_a_longer_job_is_not_stalled() {
         }
     }
     assert_eq!([&idle, &busy].map(|core| core.role.kind()), [RoleKind::Follower, RoleKind::Leader]);
+}
+
+/// Entries 1 to 4 have a write each, and some of them have ended. Then a new leader replaces entry 3.
+#[test]
+fn writes_from_before_a_truncation_prove_only_their_own_entries_that_are_left() {
+    let append = |core: &mut Core, term, prev: LogId| {
+        let [from, to] = [term + 1, 1].map(|node| Peer { node: NodeId(node), ..Peer::default() });
+        let envelope = Envelope { cluster: ClusterId(7), from, to, term: Term(term), ..Envelope::default() };
+        let entries = [Entry { id: LogId::new(term, prev.index.0 + 1), payload: Payload::Noop }].into();
+        let message = Message { envelope, body: Body::Append { prev, entries, commit: LogIndex(0) } };
+        core.handle(LocalTime(0), Input::Message { from: from.node, message }, &mut Vec::new());
+        core.io.last
+    };
+    let id = |index| if index == 0 { LogId::default() } else { LogId::new(1, index) };
+    for ended in 0..=4 {
+        let members = Configuration::of_voters([1, 2, 3].map(NodeId)).expect("three voters");
+        let boot = Boot { now: LocalTime(0), entropy: 1, number: BootNumber(1) };
+        let mut core = Core::new(Config::new(ClusterId(7), NodeId(1), members), boot, Restored::default());
+        let writes = (1..=4).map(|index| (index, append(&mut core, 1, id(index - 1))));
+        let (before, after): (Vec<_>, Vec<_>) = writes.partition(|(index, _)| *index <= ended);
+        for (_, write) in before {
+            core.handle(LocalTime(0), Input::Durable(write), &mut Vec::new());
+        }
+        append(&mut core, 2, id(2));
+        assert_eq!(core.durable_log(), id(ended.min(2)));
+        for (index, write) in after {
+            core.handle(LocalTime(0), Input::Durable(write), &mut Vec::new());
+            assert_eq!(core.durable_log(), id(index.min(2)), "{ended} writes had ended");
+        }
+        sync(&mut core);
+        assert_eq!(core.durable_log(), LogId::new(2, 3));
+    }
 }

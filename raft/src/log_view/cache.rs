@@ -265,4 +265,33 @@ mod tests {
         log.truncate(LogIndex(1));
         assert!(!log.is_damaged());
     }
+
+    #[test]
+    fn a_purge_keeps_the_order_of_eviction() {
+        for head in 0..=9 {
+            let mut log = log(&[1; 8]);
+            log.evict(LogIndex(6), 0);
+            log.fill(stored(&log, 5..=6, b"1234"), |_| ());
+            log.fill(stored(&log, 2..=3, b"1234"), |_| ());
+            log.purge(LogId::new(head.min(1), head));
+            assert_eq!(log.audit(), Ok(()));
+            let runs: Vec<_> = log.cache.fetched.iter().flat_map(|(first, end)| first.0..=end.0).collect();
+            assert_eq!(runs, [5, 6, 2, 3].into_iter().filter(|index| *index > head).collect::<Vec<_>>(), "behind {head}");
+            log.evict(log.last().index, 0);
+            assert_eq!((log.cached_bytes(), log.audit()), (0, Ok(())), "behind {head}");
+        }
+    }
+
+    /// A start may add millions of such entries.
+    #[test]
+    fn entries_that_stay_on_the_disk_take_no_room_in_the_cache() {
+        let mut log = log(&[1; 3]);
+        log.evict(LogIndex(1), 0);
+        (4..=9).for_each(|index| log.append_stored(LogId::new(1, index), 4, 0));
+        log.append(&Entry { id: LogId::new(1, 10), payload: Payload::Command(Bytes::from_static(b"1234")) });
+        assert_eq!(log.cache.fetched, [(LogIndex(2), LogIndex(3))]);
+        assert_eq!((ready(&log), log.audit()), (vec![2, 3, 10], Ok(())));
+        log.evict(LogIndex(10), 4);
+        assert_eq!((ready(&log), log.audit()), (vec![10], Ok(())), "the old window is evicted first");
+    }
 }

@@ -23,6 +23,10 @@ mod applying;
 
 mod jobs;
 
+mod log_time;
+
+mod slow_disk;
+
 mod follower_reads;
 
 mod leases;

@@ -13,6 +13,7 @@ use squall_raft::node::Work;
 use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::observation::Observation;
 use squall_raft::process::{DiskError, FileName, Input};
+use squall_raft::store::names::reserve_name;
 use squall_raft::store::snapshot::{SnapshotHeader, put_record};
 use squall_raft::types::{ClusterId, LogId, LogIndex, NodeId, Peer, SessionId, Term};
 
@@ -167,6 +168,46 @@ fn a_snapshot_that_cannot_be_written_costs_nothing_else() {
         write(&mut member, 2, "two");
         assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(4) });
         assert_eq!(snapshots(&member).len(), 1);
+    }
+}
+
+/// Each attempt uses the room that was set aside. A node without any snapshot sets none aside.
+#[test]
+fn room_is_set_aside_again_after_a_failed_snapshot() {
+    let reserved = |member: &Member<Kv>| member.files.get(&reserve_name()).map(Vec::len);
+    let mut member = leader();
+    for (sequence, has_snapshot) in [(2, false), (3, true)] {
+        write(&mut member, sequence, "more");
+        let before = (snapshots(&member), reserved(&member));
+        assert_eq!(before.1.is_some(), has_snapshot);
+        for failing in 0..3 {
+            member.fails_at = Some((failing, DiskError::Io));
+            assert_eq!(member.answers(Request::Snapshot), Reply::Refused(Refused::NoSnapshot));
+            assert_eq!((snapshots(&member), reserved(&member)), before, "operation {failing}");
+        }
+        member.answers(Request::Snapshot);
+    }
+}
+
+/// No peer could repair the entry. An intact log keeps its trailing entries, and needs no new snapshot.
+#[test]
+fn a_start_purges_a_damaged_entry_that_its_snapshot_covers() {
+    for (is_damaged, head) in [(false, 0), (true, 4)] {
+        let mut member = leader();
+        member.config.raft.snapshots.trailing_entries = 100;
+        member.restart();
+        member.lead();
+        member.answers(Request::Snapshot);
+        let (_, log) = member.files.iter_mut().find(|(name, _)| name.0.ends_with(".log")).expect("a segment");
+        let at = log.windows(3).position(|bytes| bytes == b"one").expect("the value");
+        log[at] ^= u8::from(is_damaged);
+        member.observed.clear();
+        member.restart();
+        let log = member.node.core().expect("it runs").log();
+        assert_eq!((log.head().index, log.is_damaged()), (LogIndex(head), false));
+        assert_eq!(member.observed.iter().any(|seen| matches!(seen, Observation::SnapshotTaken { .. })), is_damaged);
+        member.lead();
+        assert_eq!(value(&mut member), is("one"));
     }
 }
 
