@@ -179,4 +179,13 @@ mod tests {
         assert_eq!(in_turns(all(&["1.1.1.1:7", "1.1.1.2:7"])), all(&["1.1.1.1:7", "1.1.1.2:7"]));
         assert_eq!(in_turns(Vec::new()), []);
     }
+
+    #[test]
+    fn no_address_is_lost_whichever_family_has_more() {
+        let [a, b, c] = [1, 2, 3].map(|port| SocketAddr::from(([127, 0, 0, 1], port)));
+        let [x, y] = [1, 2].map(|port| SocketAddr::from((std::net::Ipv6Addr::LOCALHOST, port)));
+        assert_eq!(in_turns(vec![x, a]), [x, a]);
+        assert_eq!(in_turns(vec![a, b, x, y]), [a, x, b, y]);
+        assert_eq!(in_turns(vec![x, a, b, c, y]), [x, a, y, b, c]);
+    }
 }

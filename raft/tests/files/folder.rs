@@ -62,6 +62,19 @@ fn a_missing_folder_is_made_and_boots_are_counted() {
     }
 }
 
+/// The first start renames the empty log and back. A later start must not, because a crash in between would hide the entries.
+#[test]
+fn only_the_first_start_moves_the_log_aside() {
+    let path = fresh("aside");
+    // A start that was killed between the renames leaves this folder. A start that renames the log removes it.
+    let aside = path.join("log.new");
+    for (boot, stays) in [(1, false), (2, true)] {
+        fs::create_dir_all(&aside).expect("a folder of tests");
+        assert_eq!(open(&path).0, BootNumber(boot));
+        assert_eq!((path.join("log").is_dir(), aside.exists()), (true, stays), "boot {boot}");
+    }
+}
+
 #[test]
 fn a_folder_in_use_is_refused_and_its_boot_not_counted() {
     let path = fresh("locked");

@@ -12,6 +12,8 @@ mod foreign;
 
 mod folder_damage;
 
+mod place;
+
 mod obstacles;
 
 mod crash_images;

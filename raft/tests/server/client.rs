@@ -13,8 +13,9 @@ use squall_raft::types::{BootNumber, ClusterId, NodeId};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
+use crate::piped;
 use crate::raw::{Raw, hello_bytes, member};
-use crate::setup::{CLUSTER, in_time, no_task_is_left};
+use crate::setup::{CLUSTER, HOUR, MS, in_time, no_task_is_left};
 
 /// The handshake that node 1 sends to a client.
 pub const GREETING: Hello = Hello {
@@ -239,6 +240,31 @@ async fn a_dropped_client_leaves_no_task_whatever_it_was_doing() {
     let client = pretender.client();
     drop(pretender.accept().await);
     assert_eq!(in_time("the loss", client.call(question(1))).await, Err(Lost));
+    drop(client);
+    no_task_is_left().await;
+}
+
+/// The server reads no request. The test controls the clock, and a write has a millisecond more for each KiB.
+#[tokio::test(flavor = "current_thread")]
+async fn a_write_that_takes_too_long_ends_the_connection() {
+    let (env, mut dialled, clock) = piped::for_a_client(1 << 10);
+    let options = Options { keepalive_ns: HOUR, silence_ns: HOUR, ..Options::new(CLUSTER, NodeId(1), "node 1") };
+    let client = Arc::new(Client::new(env, options.clone()));
+    for kib in [2_u16, 50] {
+        let mut raw = Raw::on(in_time("a dial", dialled.recv()).await.expect("a pipe"));
+        assert!(matches!(raw.hear().await, Some(Incoming::Hello(_))));
+        raw.say(&hello_bytes(&GREETING)).await;
+        let (client, query) = (Arc::clone(&client), vec![7; usize::from(kib) << 10].into());
+        let asking = tokio::spawn(async move { client.call(Request::Query { query }).await });
+        clock.pass(0).await;
+        clock.pass(options.patience_ns + u64::from(kib) * MS - 1).await;
+        assert!(!asking.is_finished(), "{kib} KiB have time left");
+        clock.pass(1).await;
+        assert!(asking.is_finished(), "{kib} KiB have no time left");
+        assert_eq!(asking.await.expect("no panic"), Err(Lost));
+        assert_eq!(raw.hear().await, None, "the rest of the request is never sent");
+        clock.pass(options.redial_ns.1).await;
+    }
     drop(client);
     no_task_is_left().await;
 }

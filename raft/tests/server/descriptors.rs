@@ -11,6 +11,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use squall_raft::applier::kv::Kv;
 use squall_raft::server::Server;
 use squall_raft::server::codec::Incoming;
+use squall_raft::server::env::Env as _;
 use squall_raft::server::files::Folder;
 use squall_raft::server::native::Native;
 
@@ -126,5 +127,22 @@ fn a_boot_waits_until_it_can_open_a_file() {
         drop(used_up);
         leads(&server, 1).await;
         assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
+    });
+}
+
+#[test]
+fn operators_are_warned_if_all_servers_together_keep_more_than_half() {
+    with_few_files("descriptors::operators_are_warned_if_all_servers_together_keep_more_than_half", async {
+        let path = folder("few-warned").join("messages");
+        tracing_subscriber::fmt().with_writer(File::create(&path).expect("a new file")).init();
+        let warnings = || std::fs::read_to_string(&path).expect("text").matches("may open few files").count();
+        let [first, second, third] = std::array::from_fn(|_| Native::without_disk());
+        first.keep_descriptors(OPEN_MAX / 2);
+        assert_eq!(warnings(), 0);
+        second.keep_descriptors(1);
+        assert_eq!(warnings(), 1);
+        first.release();
+        third.keep_descriptors(OPEN_MAX / 2 - 1);
+        assert_eq!(warnings(), 1, "a server that has ended keeps nothing");
     });
 }

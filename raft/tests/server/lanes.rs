@@ -55,6 +55,13 @@ impl Follower {
         }
     }
 
+    async fn follow_to(&mut self, index: LogIndex) {
+        while self.matched < index {
+            let (_, said) = self.next().await;
+            self.answer(said).await;
+        }
+    }
+
     async fn answer(&mut self, said: Option<Incoming>) {
         let Some(Incoming::Message(Message { envelope, body })) = said else { return };
         let body = match body {
@@ -86,10 +93,7 @@ async fn heartbeats_pass_a_large_append() {
     let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await else {
         panic!("found another answer to a registration")
     };
-    while follower.matched < LogIndex(2) {
-        let (_, said) = follower.next().await;
-        follower.answer(said).await;
-    }
+    follower.follow_to(LogIndex(2)).await;
     let reply = in_time("an answer", server.call(put(session, 1, "large", &[7; 1_000_000]))).await;
     assert!(matches!(reply, Reply::Applied { .. }), "{reply:?}");
     loop {
@@ -123,6 +127,33 @@ async fn heartbeats_pass_a_large_append() {
         rounds += 1;
     }
     assert!(rounds >= 8, "heartbeats passed a megabyte {rounds} times");
+    drop(follower);
+    assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
+    no_task_is_left().await;
+}
+
+/// The clock stands still, so neither a heartbeat nor a ping wakes the writer between two parts.
+#[tokio::test(flavor = "current_thread")]
+async fn the_parts_of_a_large_append_follow_each_other_at_once() {
+    let mut setup = Setup::with_learner("node 2");
+    (setup.limits.handshake_ns, setup.limits.idle_ns) = (HOUR, HOUR);
+    let (server, mut outside, clock) = piped::start_on_a_clock(&setup, &folder("lanes-at-once"), 1 << 20).await;
+    let mut follower = Follower::greet(in_time("a dial", outside.dialled.recv()).await.expect("a pipe")).await;
+    until("that the connection is in use", || server.stats().connections == 1).await;
+    until("that the node runs", || server.inspect(|node| node.core().is_some())).await;
+    clock.pass(setup.raft.timing.election_timeout_max_ns).await;
+    leads(&server, 1).await;
+    let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await else {
+        panic!("found another answer to a registration")
+    };
+    follower.follow_to(LogIndex(2)).await;
+
+    let value = vec![7; 5 * setup.limits.write_bytes];
+    in_time("an answer", server.call(put(session, 1, "large", &value))).await;
+    clock.pass(0).await;
+    let sent = server.stats().bytes_sent;
+    assert!(sent > value.len() as u64, "found {sent} bytes sent, expected the whole value");
+    follower.follow_to(LogIndex(3)).await;
     drop(follower);
     assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
     no_task_is_left().await;

@@ -75,6 +75,14 @@ pub async fn start_on_a_clock(setup: &Setup, folder: &Path, pipe_bytes: usize) -
     (server, outside, Clock(clock))
 }
 
+/// The environment of a client, the connections that it dials, and its clock.
+pub fn for_a_client(pipe_bytes: usize) -> (Piped, mpsc::UnboundedReceiver<DuplexStream>, Clock) {
+    let (clock, shown) = watch::channel(0);
+    let (dials, dialled) = mpsc::unbounded_channel();
+    let (native, disk_fails, knocked) = (Native::without_disk(), Arc::default(), Arc::default());
+    (Piped { native, pipe_bytes, dialled: dials, clock: Some(shown), disk_fails, knocked }, dialled, Clock(clock))
+}
+
 /// Starts a server. On a single-threaded runtime, none of its tasks has run yet on return.
 pub async fn start(setup: &Setup, folder: &Path, pipe_bytes: usize) -> (Server<Kv, Piped>, Outside) {
     start_with(setup, folder, pipe_bytes, None).await

@@ -98,3 +98,61 @@ fn set_direct(file: &File, is_direct: bool) -> io::Result<bool> {
 fn set_direct(_: &File, _: bool) -> io::Result<bool> {
     Ok(false)
 }
+
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests {
+    use rustix::fs::fcntl_getfl;
+
+    use super::*;
+
+    const SHORTEST: usize = 64 << 10;
+    const LONGEST: usize = 2 << 20;
+
+    /// An empty file without a name.
+    fn scratch() -> File {
+        let mut paths = (0..100).map(|number| std::env::temp_dir().join(format!("squall-direct-{number}")));
+        let (file, path) = paths.find_map(|path| Some((File::create_new(&path).ok()?, path))).expect("a new file");
+        std::fs::remove_file(path).expect("it was just made");
+        file
+    }
+
+    /// Returns whether this file system takes a direct write at an offset.
+    fn is_supported(offset: u64) -> bool {
+        let (file, aligned) = (scratch(), MmapMut::map_anon(SHORTEST).expect("memory"));
+        fcntl_setfl(&file, OFlags::DIRECT).is_ok() && file.write_all_at(&aligned, offset).is_ok()
+    }
+
+    fn write(direct: &mut Direct, offset: u64, len: usize) -> bool {
+        let (file, bytes) = (scratch(), (0..251).cycle().take(len).collect::<Vec<u8>>());
+        let is_written = direct.write(&file, offset, &bytes).expect("a refusal is no error");
+        assert!(!fcntl_getfl(&file).expect("flags").contains(OFlags::DIRECT), "later operations need the page cache");
+        if is_written {
+            let mut found = vec![0; len];
+            file.read_exact_at(&mut found, offset).expect("it was written");
+            assert!(found == bytes, "{len} bytes at {offset}");
+        }
+        is_written
+    }
+
+    #[test]
+    fn writes_of_middle_length_bypass_the_page_cache_where_that_is_possible() {
+        let mut direct = Direct::default();
+        for (len, gains) in [(SHORTEST - 4096, false), (SHORTEST, true), (LONGEST, true), (LONGEST + 4096, false)] {
+            assert_eq!(write(&mut direct, 4096, len), gains && is_supported(4096), "{len} bytes");
+        }
+    }
+
+    /// Most file systems refuse an odd offset.
+    #[test]
+    fn only_refusals_in_a_row_end_the_attempts() {
+        let mut direct = Direct::default();
+        let (takes_aligned, takes_odd) = (is_supported(0), is_supported(1));
+        for (refusals, goes_on) in
+            [(REFUSALS_MAX - 1, takes_aligned), (REFUSALS_MAX - 1, takes_aligned), (REFUSALS_MAX, takes_odd)]
+        {
+            (0..refusals).for_each(|_| assert_eq!(write(&mut direct, 1, SHORTEST), takes_odd));
+            assert_eq!(write(&mut direct, 0, SHORTEST), goes_on, "after {refusals} refusals");
+        }
+    }
+}
