@@ -8,7 +8,7 @@ use super::role::{Leader, Role};
 use super::{Core, quorum};
 use crate::entry::Payload;
 use crate::log_view::View;
-use crate::types::{LogIndex, NodeId};
+use crate::types::{LogId, LogIndex, NodeId};
 
 /// Ends an audit with a message, unless a condition holds.
 macro_rules! ensure {
@@ -47,6 +47,11 @@ impl Core {
     /// The last value of [`Self::note_unapplied`].
     pub(crate) const fn unapplied_bytes(&self) -> u64 {
         self.unapplied_bytes
+    }
+
+    /// The entry for which the state machine waits, if the disk has lost it.
+    pub(crate) const fn lacks(&self) -> Option<LogId> {
+        self.lacks
     }
 
     fn audit_writes(&self) -> Result<(), String> {

@@ -52,6 +52,8 @@ impl<S: StateMachine> Node<S> {
         if let Some([(first, one), (second, other)]) = order.array_windows().find(|[one, other]| one.1 > other.1) {
             return Err(format!("found {first} at {one}, behind {second} at {other}"));
         }
+        ensure!(core.lacks().is_none_or(|id| id.index > applied), "found a node that asks for an entry that it has applied");
+        running.snapshots.audit(&self.config, applied)?;
         // Beside those that are retained, one may wait for the next, and each follower may be getting an old one.
         let retained = self.config.raft.snapshots.retained as usize;
         let kept = running.snapshots.kept_up_to(running.settled());
@@ -124,7 +126,7 @@ impl<S: StateMachine> Node<S> {
                 Owner::Segment(_) => segments += 1,
                 Owner::Snapshot(_) => snapshots += 1,
                 Owner::PartOfSnapshot(_) => parts += 1,
-                Owner::Unfinished(_) | Owner::UnfinishedSnapshot(_) => unfinished += 1,
+                Owner::Unfinished(_) | Owner::UnfinishedSnapshot(_) | Owner::SnapshotAside(_) => unfinished += 1,
                 Owner::Reserve | Owner::Foreign | Owner::Hidden | Owner::Unknown => {}
             }
         }

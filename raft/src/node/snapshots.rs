@@ -31,9 +31,10 @@ use super::{Node, NodeConfig, UnderWay, Work};
 use crate::applier::snapshot::Saving;
 use crate::applier::{Applier, StateMachine};
 use crate::core::SnapshotInput;
+use crate::core::audit::ensure;
 use crate::message::{Envelope, SnapshotPart};
 use crate::process::{DiskError, DiskOp, DiskReply, Effect, Effects, FileName, OpId, RequestId};
-use crate::store::snapshot::{SnapshotHeader, file_name, part_name, put_record};
+use crate::store::snapshot::{SnapshotHeader, file_name, parse_name, part_name, put_record};
 use crate::store::{Output, wal::Wal};
 use crate::types::{LogId, LogIndex, NodeId};
 
@@ -540,6 +541,18 @@ impl<S: StateMachine> Snapshots<S> {
     /// The number of files that wait for their removal.
     pub const fn garbage(&self) -> usize {
         self.garbage.len()
+    }
+
+    /// Checks that no snapshot is forgotten, and no whole one is about to be removed.
+    pub fn audit(&self, config: &NodeConfig<S>, applied: LogIndex) -> Result<(), String> {
+        let latest = due_behind(config, self.kept.last().map_or(applied, |(last, _)| last.index.max(applied)));
+        ensure!(self.due <= latest || config.machine.save(None).is_none(), "found no snapshot due by index {latest}");
+        let is_taking = matches!(self.draft, Some(Draft { source: Source::State(..), .. }));
+        ensure!(self.asked.is_empty() || is_taking || self.is_due(applied), "found an order for a snapshot, and none due");
+        ensure!(self.kept.is_sorted_by(|one, next| one.0 < next.0), "found snapshots out of order");
+        let is_kept = |file: &FileName| parse_name(file).is_some_and(|last| self.len_of(last).is_some());
+        ensure!(!self.garbage.iter().any(is_kept), "found a snapshot that is both kept and about to be removed");
+        Ok(())
     }
 
     /// Removes old snapshots, except those that are being sent. The newest `count` stay. Only those up to `settled` are

@@ -38,6 +38,8 @@ pub enum Owner {
     Hidden,
     /// Either a damaged name or a file of a later release.
     Unknown,
+    /// A whole snapshot that a boot was renaming.
+    SnapshotAside(LogId),
 }
 
 impl Owner {
@@ -59,6 +61,9 @@ impl Owner {
         }
         if let Some(last) = snapshot::parse_name(file) {
             return Self::Snapshot(last);
+        }
+        if let Some(last) = snapshot::parse_aside(file) {
+            return Self::SnapshotAside(last);
         }
         if let Some(last) = snapshot::parse_draft(file) {
             return Self::UnfinishedSnapshot(last);

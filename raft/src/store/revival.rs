@@ -20,7 +20,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use thiserror::Error;
 
-use super::snapshot::{Records, SnapshotFault, SnapshotHeader, draft_name, file_name, put_record};
+use super::snapshot::{Records, SnapshotFault, SnapshotHeader, aside_name, draft_name, file_name, put_record};
 use super::wal::Wal;
 use super::{Identity, Options, Recovered, StoreError, StoreEvent};
 use crate::applier::snapshot::{is_last, is_of_witness};
@@ -350,7 +350,10 @@ pub fn read_snapshot<E: From<SnapshotFault>>(
         if let Some(record) = records.take_record()? {
             return Ok(record);
         }
-        match disk(&DiskOp::Read { file: file_name(last), offset, len: READ_BYTES }) {
+        let mut read = |file| disk(&DiskOp::Read { file, offset, len: READ_BYTES });
+        match read(file_name(last))
+            .or_else(|error| if error == DiskError::NotFound { read(aside_name(last)) } else { Err(error) })
+        {
             Ok(DiskReply::Bytes(bytes)) if !bytes.is_empty() => {
                 offset += bytes.len() as u64;
                 records.add(&bytes);

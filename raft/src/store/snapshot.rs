@@ -2,7 +2,8 @@
 //!
 //! A snapshot lies beside the log's segments, in `snap-<index>-<term>.data`, with 16 lower-case hex digits each. It gets this
 //! name when all of its bytes are durable. Before that it ends in `.draft`, or in `.part` if a leader sends it. A boot removes
-//! drafts, and keeps the part of a snapshot that has arrived. A file holds records only:
+//! drafts, and keeps the part of a snapshot that has arrived. It renames whole ones to `.aside` and back, which makes their
+//! names durable. A file holds records only:
 //!
 //! ```text
 //!      0  4  bytes of content
@@ -107,6 +108,12 @@ pub fn part_name(last: LogId) -> FileName {
     named(last, "part")
 }
 
+/// Returns the name of a whole snapshot between the two renames of a boot.
+#[must_use]
+pub fn aside_name(last: LogId) -> FileName {
+    named(last, "aside")
+}
+
 fn named(last: LogId, ending: &str) -> FileName {
     FileName(format!("snap-{:016x}-{:016x}.{ending}", last.index.0, last.term.0).into())
 }
@@ -121,6 +128,12 @@ pub fn parse_name(name: &FileName) -> Option<LogId> {
 #[must_use]
 pub fn parse_draft(name: &FileName) -> Option<LogId> {
     parse(name, ".draft").filter(|last| draft_name(*last) == *name)
+}
+
+/// As [`parse_name`], for [`aside_name`].
+#[must_use]
+pub fn parse_aside(name: &FileName) -> Option<LogId> {
+    parse(name, ".aside").filter(|last| aside_name(*last) == *name)
 }
 
 /// As [`parse_name`], for [`part_name`].

@@ -22,7 +22,7 @@ use crate::store::format::{Cursor, SegmentId};
 use crate::store::places::Place;
 use crate::store::reader::Step;
 use crate::store::segments::{self, zeros};
-use crate::store::snapshot::{draft_name, file_name};
+use crate::store::snapshot::{aside_name, file_name};
 use crate::store::writer::FrameWriter;
 use crate::store::{SECTOR, StoreError};
 use crate::types::LogId;
@@ -161,6 +161,7 @@ impl Recovery {
         // A backup may be removed once its frame is durable elsewhere.
         let kept = if self.is_missing { &self.backups[..] } else { &[] };
         let mut ops = self.removals(kept);
+        ops.extend(self.folder.aside.iter().copied().map(bring_back));
         // This comes first, because a seal must not be durable before the name of the segment that it refers to.
         ops.push_back(DiskOp::SyncDir);
         if self.last_frame.is_none() {
@@ -220,18 +221,15 @@ impl Recovery {
 
     /// Names the snapshots anew whose names may not be durable. A sync of the folder must follow.
     ///
-    /// A crash between the two renames loses the snapshot. So the oldest state that the log continues stays as it is. Its name is
-    /// durable, because everything older was removed only after its sync. Snapshots beside a damaged log stay, too: they may be
-    /// all that is left of an entry.
+    /// The name of the snapshot that the log names is durable, and older ones can be spared. After a crash between the two
+    /// renames, the next boot does the second one.
     fn renew_snapshots(&self) -> impl Iterator<Item = DiskOp> {
-        let (log, all) = (&self.replay.log, || self.folder.snapshots.iter().map(|(last, _)| *last));
-        let oldest = all().chain([LogId::default()]).filter(|last| log.holds(*last)).min();
-        let certain = oldest.max(self.replay.published.as_ref().map(|(_, header)| header.last));
-        let can_be_spared = move |last: LogId| oldest.is_some() && !(log.is_damaged() && log.holds(last));
-        all().filter(move |last| can_be_spared(*last) && Some(*last) > certain).flat_map(|last| {
-            let (file, draft) = (file_name(last), draft_name(last));
-            [DiskOp::Rename { from: file.clone(), to: draft.clone() }, DiskOp::Rename { from: draft, to: file }]
-        })
+        let certain = self.replay.published.as_ref().map(|(_, header)| header.last);
+        let all = self.folder.snapshots.iter().map(|(last, _)| *last);
+        let doubtful = all.filter(move |last| Some(*last) > certain && !self.folder.aside.contains(last));
+        let renewed =
+            doubtful.flat_map(|last| [DiskOp::Rename { from: file_name(last), to: aside_name(last) }, bring_back(last)]);
+        self.folder.aside.iter().copied().map(bring_back).chain(renewed)
     }
 
     /// Overwrites everything between the log's end and `end`. The file is not truncated, because that would release
@@ -268,4 +266,9 @@ impl Recovery {
         let is_free = |id: &SegmentId| self.folder.unfinished.iter().all(|(file, _)| *file != id.unfinished_name());
         (self.unique..).map(id).find(is_free).expect("a folder has fewer files than there are numbers")
     }
+}
+
+/// Gives a snapshot that was moved aside its name again.
+fn bring_back(last: LogId) -> DiskOp {
+    DiskOp::Rename { from: aside_name(last), to: file_name(last) }
 }

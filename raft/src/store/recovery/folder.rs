@@ -4,6 +4,7 @@ use crate::process::FileName;
 use crate::store::StoreError;
 use crate::store::format::SegmentId;
 use crate::store::names::Owner;
+use crate::store::snapshot::file_name;
 use crate::types::LogId;
 
 /// A file with a segment's name.
@@ -23,7 +24,9 @@ pub(super) struct Folder {
     pub(super) unfinished: Vec<(FileName, u64)>,
     /// The last entries and the lengths of the snapshots.
     pub(super) snapshots: Vec<(LogId, u64)>,
-    /// The same of the snapshots that a leader was sending.
+    /// Those of them that still have the name of [`aside_name`](crate::store::snapshot::aside_name).
+    pub(super) aside: Vec<LogId>,
+    /// The last entries and the lengths of the snapshots that a leader was sending.
     pub(super) parts: Vec<(LogId, u64)>,
 }
 
@@ -42,8 +45,13 @@ impl Folder {
                     folder.snapshots.push((last, *bytes));
                     without_log = Some(file);
                 }
+                Owner::SnapshotAside(last) if files.iter().all(|(other, _)| *other != file_name(last)) => {
+                    folder.snapshots.push((last, *bytes));
+                    folder.aside.push(last);
+                    without_log = Some(file);
+                }
                 Owner::PartOfSnapshot(last) => folder.parts.push((last, *bytes)),
-                Owner::Unfinished(_) | Owner::Reserve | Owner::UnfinishedSnapshot(_) => {
+                Owner::Unfinished(_) | Owner::Reserve | Owner::UnfinishedSnapshot(_) | Owner::SnapshotAside(_) => {
                     folder.unfinished.push((file.clone(), *bytes))
                 }
                 Owner::Foreign => {}

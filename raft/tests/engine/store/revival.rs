@@ -9,7 +9,7 @@ use squall_raft::log_view::View;
 use squall_raft::membership::Configuration;
 use squall_raft::process::{DiskOp, FileName, OpId};
 use squall_raft::store::revival::{RevivalError, Survivor};
-use squall_raft::store::snapshot::{SnapshotHeader, file_name, put_record};
+use squall_raft::store::snapshot::{SnapshotHeader, aside_name, file_name, put_record};
 use squall_raft::store::{Identity, Options, Recovered, StoreEvent, wal::Wal};
 use squall_raft::types::{BootNumber, ClusterId, LogId, LogIndex, NodeId, Term};
 
@@ -175,6 +175,22 @@ fn the_new_log_begins_behind_the_newest_whole_snapshot() {
     assert_eq!(new.log.iter().map(|(id, _)| id).collect::<Vec<_>>(), [last]);
     let named = |(_, payload): (_, View<&Payload>)| matches!(payload, View::Ready(Payload::Configuration(_)));
     assert!(new.log.iter().all(named));
+}
+
+#[test]
+fn a_snapshot_that_a_crashed_start_has_left_aside_counts_once() {
+    let later = LogId::new(7, 50);
+    let (name, bytes) = snapshot(later);
+    let mut files = Sample::live(false, &program()).files().clone();
+    for name in [aside_name(later), name] {
+        files.push((name, bytes.clone()));
+        assert_eq!(revive(&files, u64::MAX).map(|(_, new)| new.purged), Ok(later));
+        let mut disk = holding(&files);
+        assert_eq!(boot(&mut disk, options(true).identity).snapshots, [(later, bytes.len() as u64)]);
+        disk.lose_power(&mut Draws(1));
+        let mut has = |file| disk.carry_out(&DiskOp::Read { file, offset: 0, len: 1 }).is_ok();
+        assert_eq!((has(file_name(later)), has(aside_name(later))), (true, false));
+    }
 }
 
 #[test]

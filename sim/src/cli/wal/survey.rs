@@ -246,7 +246,7 @@ pub(super) fn survey(place: &Place, mut told: impl FnMut(&str, &Frame) -> io::Re
         let Some(id) = SegmentId::parse(&file) else {
             let what = match Owner::of(&file) {
                 Owner::Unfinished(_) | Owner::UnfinishedSnapshot(_) | Owner::PartOfSnapshot(_) => "unfinished",
-                Owner::Snapshot(last) => {
+                Owner::Snapshot(last) | Owner::SnapshotAside(last) => {
                     let is_whole = is_whole_snapshot(&mut disk, last);
                     whole.extend(is_whole.then_some(last));
                     if is_whole { "snapshot" } else { "damaged_snapshot" }

@@ -183,6 +183,7 @@ pub(super) fn accepts(found: &AcceptsJson) -> String {
 pub(super) fn op(op: &DiskOp) -> Option<String> {
     match op {
         DiskOp::Remove { file } => Some(format!("remove {file}, which the log does not need")),
+        DiskOp::Rename { from, to } => Some(format!("rename {from} to {to}")),
         DiskOp::Write { file, offset, bytes } => {
             Some(format!("overwrite {} bytes of a torn write at {offset} of {file} with zeros", bytes.len()))
         }

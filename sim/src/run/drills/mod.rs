@@ -14,6 +14,8 @@ mod mishaps;
 mod repair;
 mod revival;
 
+use std::collections::BTreeSet;
+
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::node::Node;
 use squall_raft::store::{Options, Recovered};
@@ -74,6 +76,8 @@ fn interrupt_starts(mut disk: DiskCopy, key: u64) -> Result<(), String> {
         disk.start_until(between(mix(key, number, 0, 1, 0), 1, 4), mix(key, number, 0, 2, 0));
     }
     let found = disk.start().map_err(|error| format!("a start refuses the log: {error}"))?;
+    let snapshots = |recovered: &Recovered| BTreeSet::from_iter(recovered.snapshots.clone());
+    same("the snapshots", snapshots(&found), snapshots(&expected))?;
     let facts = |recovered: &Recovered| (recovered.hard_state, recovered.log.last(), recovered.log.is_damaged());
     same("term and vote, the last entry and whether there is damage", facts(&found), facts(&expected))
 }
