@@ -75,6 +75,17 @@ fn only_the_first_start_moves_the_log_aside() {
     }
 }
 
+/// After a kill between the renames, the next start would make a new log beside the link, on the wrong volume.
+#[test]
+fn a_link_to_the_log_is_never_moved_aside() {
+    let path = fresh("linked-log");
+    fs::create_dir_all(path.join("volume")).expect("a folder of tests");
+    symlink(path.join("volume"), path.join("log")).expect("a link");
+    fs::write(path.join("log.new"), "a rename of the link would replace this").expect("a file");
+    open(&path);
+    assert!(path.join("log").is_symlink() && path.join("log.new").is_file());
+}
+
 #[test]
 fn a_folder_in_use_is_refused_and_its_boot_not_counted() {
     let path = fresh("locked");

@@ -242,11 +242,11 @@ fn check_unused(folder: &Path, log: &Path) -> Result<(), OpenError> {
 }
 
 /// Renames an empty folder and back, so that the next sync of the folder around it writes the name. A folder that cannot
-/// be moved, because it lies on another device, was not made by us.
+/// be moved, because it lies on another device, was not made by us. Nor was a link, which a kill between the renames would lose.
 fn name_anew(folder: &Path, log: &Path) -> Result<(), OpenError> {
     let aside = folder.join(LOG_ASIDE);
     let _ = fs::remove_dir(&aside); // left by a start that was killed
-    if fs::rename(log, &aside).is_ok() {
+    if !log.is_symlink() && fs::rename(log, &aside).is_ok() {
         fs::rename(&aside, log).map_err(failed(log, "made"))?;
     }
     Ok(())
