@@ -83,7 +83,7 @@ use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::Poll;
 
 use thiserror::Error;
@@ -103,6 +103,7 @@ use self::tasks::Tasks;
 use self::wire::Hello;
 use crate::applier::StateMachine;
 use crate::config::ConfigError;
+use crate::core::audit::ensure;
 use crate::limit::Bound;
 use crate::node::request::{Reply, Request};
 use crate::node::{Node, NodeConfig};
@@ -172,6 +173,8 @@ pub struct Server<S: StateMachine + Send + 'static, E: Env> {
     core: Arc<Tasks<E>>,
     /// The disk's task. A shutdown tells it to stop and does not abort it.
     disk: Arc<Tasks<E>>,
+    /// The tasks own it.
+    roster: Weak<Roster<S, E>>,
     address: String,
 }
 
@@ -224,14 +227,14 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         core.spawn(async move { _ = tokio::join!(diagnosis.watch(&followed), followed.follow_members(&peers)) });
         let acceptor = Acceptor {
             shared: Arc::clone(&shared),
-            roster,
+            roster: Arc::clone(&roster),
             entrance: Arc::clone(&entrance),
             answers: Arc::clone(&answers),
             unidentified: Arc::new(Semaphore::new(limits.strangers_max)),
             sessions: Arc::new(Semaphore::new(limits.sessions_max)),
         };
         entrance.spawn(listener::listen(Arc::new(acceptor), listener));
-        Ok(Self { shared, entrance, answers, core, disk, address })
+        Ok(Self { shared, entrance, answers, core, disk, roster: Arc::downgrade(&roster), address })
     }
 
     /// The address at which it listens, with the port that was chosen if 0 was asked for.
@@ -256,6 +259,17 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
     #[must_use]
     pub fn live_tasks(&self) -> usize {
         self.all_tasks().into_iter().map(|tasks| tasks.live()).sum()
+    }
+
+    /// Checks that the server has left no work undone. This holds only while none of its tasks can run, as in a simulator.
+    ///
+    /// # Errors
+    /// The first such work, in words.
+    #[doc(hidden)]
+    pub fn audit(&self) -> Result<(), String> {
+        let accepted = self.shared.accepted();
+        ensure!(accepted == 0, "found {accepted} requests that were read, and no task that serves them");
+        self.roster.upgrade().map_or(Ok(()), |roster| roster.audit())
     }
 
     fn all_tasks(&self) -> [&Arc<Tasks<E>>; 4] {

@@ -15,6 +15,7 @@ use super::shared_node::SharedNode;
 use super::tasks::{Tasks, lock};
 use super::wire::Hello;
 use crate::applier::StateMachine;
+use crate::core::audit::ensure;
 use crate::types::NodeId;
 
 /// The peers, and what a new one needs.
@@ -69,6 +70,19 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
         let hello = Hello { to: id, ..self.hello };
         let peer = Peer { shared: Arc::clone(&self.shared), tasks: Arc::clone(&self.tasks), slot, lanes, id, hello };
         self.tasks.spawn(peer.keep_connected());
+    }
+
+    /// Checks that each address in the log is in use.
+    pub(super) fn audit(&self) -> Result<(), String> {
+        self.shared.look(|node| {
+            let Some(members) = node.core().map(crate::core::Core::membership) else { return Ok(()) };
+            for id in members.voters().iter().chain(members.learners()).filter(|id| **id != self.shared.me) {
+                let Some(expected) = members.address(*id) else { continue };
+                let found = self.slot(*id).map(|slot| slot.address());
+                ensure!(found.as_deref() == Some(expected), "found {found:?} as the address of node {id}, expected {expected}");
+            }
+            Ok(())
+        })
     }
 
     /// Follows the addresses in the log, for ever. The `settings` count again if the entry with an address is replaced.

@@ -242,6 +242,11 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.waiting.push((request, reply_to));
     }
 
+    /// The number of requests that wait for [`Self::serve_accepted`].
+    pub(super) fn accepted(&self) -> usize {
+        self.waiting.len()
+    }
+
     /// Hands all waiting requests to the node, including those of other tasks. Does nothing if another task has done so
     /// meanwhile.
     pub(super) fn serve_accepted(&self) {

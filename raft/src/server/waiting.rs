@@ -27,6 +27,10 @@ impl Waiting {
         lock(&self.0).push_back(asked);
     }
 
+    pub(super) fn len(&self) -> usize {
+        lock(&self.0).len()
+    }
+
     /// Takes the next batch, and returns whether more requests are left.
     pub(super) fn take(&self, limits: &Limits) -> (Vec<Asked>, bool) {
         let mut waiting = lock(&self.0);

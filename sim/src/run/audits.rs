@@ -10,13 +10,14 @@ use squall_raft::node::Node;
 use squall_raft::observation::Observation;
 use squall_raft::process::FileName;
 use squall_raft::store::names::Owner;
-use squall_raft::store::snapshot::file_name;
+use squall_raft::store::revival::read_snapshot;
+use squall_raft::store::snapshot::{SnapshotFault, file_name};
 use squall_raft::types::{LogId, LogIndex, NodeId};
 
 use super::Run;
 use super::clients::subject::Subject;
 use crate::arena::Arena;
-use crate::disk::Disk;
+use crate::disk::{Disk, Stamp};
 
 /// The fewest events between two turns.
 const EVENTS_MIN: u64 = 256;
@@ -70,6 +71,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         if let Observation::SnapshotTaken { last } | Observation::LogReplaced { last, .. } = observation {
             let snapshot = file_name(last);
             self.audit_synced(node, |file| *file == snapshot);
+            self.audit_whole(node, last);
         }
         if let Observation::SnapshotTaken { last } = observation {
             self.audit_purge(node, last.index);
@@ -81,6 +83,20 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         let unsynced = |disk: &Disk| disk.names().find(|file| is_meant(file) && !disk.is_synced(file)).cloned();
         if let Some(file) = self.arena.with_disk(node, unsynced).flatten().filter(|_| self.judge.disks.is_sound(node.0)) {
             let found = format!("node {node} relies on {}, and has not synced the file or its name", file.0);
+            self.judge.violation.get_or_insert_with(|| Violation::new(Property::AcknowledgedDurable, found));
+        }
+    }
+
+    /// Reads a new snapshot of a node that has had disk errors. The next snapshot would replace one with a hole before anybody reads it.
+    fn audit_whole(&mut self, node: NodeId, last: LogId) {
+        let has_hole = |disk: &Disk| {
+            let mut copy = disk.clone();
+            let is_there = disk.is_intact() && disk.names().any(|file| *file == file_name(last));
+            is_there && read_snapshot::<SnapshotFault>(last, &mut |op| copy.execute(op, Stamp::default()), |_| Ok(())).is_err()
+        };
+        let disks = &self.judge.disks;
+        if disks.went_wrong(node.0) && !disks.was_damaged(node.0) && self.arena.with_disk(node, has_hole) == Some(true) {
+            let found = format!("node {node} relies on the snapshot up to {last}, and has not written all of it");
             self.judge.violation.get_or_insert_with(|| Violation::new(Property::AcknowledgedDurable, found));
         }
     }

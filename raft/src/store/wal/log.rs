@@ -243,6 +243,7 @@ impl Log {
         };
         self.written.io = io;
         self.queue.drain(..count);
+        assert!(!self.queue.is_empty() || self.written.last == self.queued.1, "the frames end where the queue ended");
         self.task = Some(Task::Batch { io, offset });
         DiskOp::WriteSync { file: self.file.clone(), offset, bytes }
     }

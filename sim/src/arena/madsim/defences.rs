@@ -101,7 +101,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.runtime.block_on(clients.spawn(task)).expect("nobody aborts it")
     }
 
-    /// Pauses a server with an open request. Its client must give the connection up.
+    /// Pauses a server with an open request. Its client must give the connection up, and each handshake that follows.
     fn fall_silent(&self, at: usize) -> Result<(), String> {
         let (host, gateway) = (&self.hosts[at], &self.gateways[at]);
         let options = gateway::options(at, &host.config.raft);
@@ -109,8 +109,16 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.runtime.handle().pause(host.madsim);
         gateway.ask(ClientId(0), RequestHandle(0), Request::Members);
         self.wait(limit_ns);
+        let (unanswered, dials) = (gateway.unanswered(), self.shared.dials().count(at));
+        self.wait(gateway::dial_ns_max(&host.config.raft));
         self.runtime.handle().resume(host.madsim);
-        if gateway.unanswered() == 0 { Ok(()) } else { Err(format!("is silent for {limit_ns} ns, and its client still waits")) }
+        if unanswered > 0 {
+            Err(format!("is silent for {limit_ns} ns, and its client still waits"))
+        } else if self.shared.dials().count(at) == dials {
+            Err("answers no handshake, and its client does not dial again".to_owned())
+        } else {
+            Ok(())
+        }
     }
 }
 

@@ -9,6 +9,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
 use madsim::runtime::{NodeHandle, Runtime};
+use squall_checkers::violation::{Property, Verdict, Violation};
 use squall_raft::config::Config;
 use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::server::client::{Client, Options};
@@ -48,6 +49,7 @@ pub(super) const fn dial_ns_max(raft: &Config) -> u64 {
 /// The connection to one node.
 pub(super) struct Gateway {
     node: NodeId,
+    machine: usize,
     connection: Arc<Client<SimEnv>>,
     shared: Arc<Shared>,
     clients: NodeHandle,
@@ -71,7 +73,7 @@ impl Gateway {
         let opened = clients.spawn(async move { Arc::new(Client::new(of_client, options)) });
         let connection = runtime.block_on(opened).expect("nobody aborts it");
         let (shared, clients) = (Arc::clone(&env.shared), clients.clone());
-        Self { node, connection, shared, clients, counts: Arc::default() }
+        Self { node, machine, connection, shared, clients, counts: Arc::default() }
     }
 
     /// The number of requests that have neither an answer nor lost their connection. Orders of operators do not count.
@@ -103,6 +105,7 @@ impl Gateway {
         let (counts, one) = (Arc::clone(&self.counts), u64::from(!is_patient(&request)));
         counts.unanswered.fetch_add(one, Relaxed);
         counts.unsent.fetch_add(1, Relaxed);
+        let machine = self.machine;
         self.clients.spawn(async move {
             counts.unsent.fetch_sub(1, Relaxed);
             let is_command = matches!(request, Request::Command { .. });
@@ -111,10 +114,22 @@ impl Gateway {
             if let Ok(reply) = answer {
                 let is_not_ready = is_command && reply == Reply::Refused(Refused::NotReady);
                 counts.not_ready.fetch_add(u64::from(is_not_ready), Relaxed);
+                if is_command && reply == Reply::Refused(Refused::Busy) {
+                    shared.judge(take_refusal(&shared, machine, from));
+                }
                 shared.write(Entry::Reply { client, handle, from, reply });
             } else {
                 counts.lost.fetch_add(1, Relaxed);
             }
         });
     }
+}
+
+/// Judges a command that was refused as `Busy`. That promises that it has no effect, which only the node can know.
+fn take_refusal(shared: &Shared, machine: usize, node: NodeId) -> Verdict {
+    let invented =
+        || Violation::new(Property::ExactlyOnce, format!("the server of node {node} refuses a command that its node took"));
+    let refusals = &mut shared.machine(machine).refusals;
+    *refusals = refusals.checked_sub(1).ok_or_else(invented)?;
+    Ok(())
 }

@@ -243,6 +243,15 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         }
     }
 
+    /// Judges the servers while no task can run. The next request or ping would push forgotten work along.
+    fn audit_servers(&mut self) {
+        for host in self.hosts.iter().filter(|host| host.status == Status::Up) {
+            if let Some(Err(error)) = lock(&host.server).as_ref().map(Server::audit) {
+                self.violation.get_or_insert_with(|| Violation::new(Property::Bounded, format!("node {}: {error}", host.id)));
+            }
+        }
+    }
+
     /// Lets a cluster without faults rest for longer than any connection may be silent, and judges its servers.
     fn audit_rest(&self) -> Option<Box<Violation>> {
         // Not the server's count of clients: a removed member connects as one, when it looks for a leader.
@@ -312,6 +321,7 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
         }
         let shared = Arc::clone(&self.shared);
         self.runtime.block_on(async move { shared.until_urgent().await });
+        self.audit_servers();
         self.read_journal(observer);
         self.steps.pop_front().unwrap_or(Step::Internal)
     }

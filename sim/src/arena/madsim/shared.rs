@@ -66,6 +66,8 @@ pub(super) struct Machine {
     pub(super) entropy_draws: u64,
     /// Pieces of bytes that were changed on their way to this boot.
     pub(super) garbled: u64,
+    /// Answers `Busy` of all its nodes that no client has got for a command yet.
+    pub(super) refusals: u64,
     /// True while the state machine works beside its node.
     pub(super) applies: bool,
     /// True if its streams take only parts of some writes.
@@ -85,6 +87,7 @@ impl Machine {
             entropy_key: 0,
             entropy_draws: 0,
             garbled: 0,
+            refusals: 0,
             applies: false,
             has_short_writes: false,
             dialled: BTreeMap::new(),

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use squall_raft::applier::StateMachine;
 use squall_raft::node::Node;
+use squall_raft::node::request::{Refused, Reply};
 use squall_raft::process::{Effect, Input};
 use squall_raft::server::tap::Tap;
 use squall_raft::types::{LocalTime, NodeId};
@@ -65,7 +66,12 @@ impl<M: StateMachine> Tap<M> for Scribe {
             }
             Effect::Observe(observation) => self.write(Entry::Observed { node, observation: *observation }),
             Effect::Halt { reason } => self.write(Entry::Halted { node, reason }),
-            Effect::Reply { reply, .. } => self.shared.judge(wire::reply(reply)),
+            Effect::Reply { reply, .. } => {
+                if *reply == Reply::Refused(Refused::Busy) {
+                    self.shared.machine(self.machine).refusals += 1;
+                }
+                self.shared.judge(wire::reply(reply));
+            }
         }
     }
 

@@ -1,6 +1,7 @@
 //! The rules of purges:
 //!
 //! * A node with a sound disk keeps `trailing_entries` beside its snapshot. Otherwise a follower needs a whole snapshot for a short gap.
+//! * A node repeats a snapshot only after a disk error or a report of damage. The next command would end such a loop.
 //! * A node removes no segment that it is reading. Few disks let the removal overtake the read.
 //! * A node never says that it lacks an entry that it has purged. A candidate would take that entry for uncommitted.
 //!
@@ -17,12 +18,17 @@ use squall_raft::types::LogId;
 use super::broken;
 use crate::plan::Plan;
 
+/// Several reads or orders may each lead to the same snapshot.
+const REPEATS_MAX: u32 = 8;
+
 /// The purges of all nodes.
 #[derive(Clone, Debug)]
 pub(super) struct Compaction {
     trailing_entries: u64,
     /// The last snapshot of any node: the node, the time, and the last index.
     taken: (u64, u64, u64),
+    /// The last index of each node's newest snapshot, and how often it was repeated without a new reason.
+    repeats: BTreeMap<u64, (u64, u32)>,
     /// The last index that each node has purged in its present boot.
     heads: BTreeMap<u64, u64>,
     /// Nodes, and entries for which they were asked before any purge of them.
@@ -36,15 +42,26 @@ impl Compaction {
         Self {
             trailing_entries: plan.engine.trailing_entries,
             taken: (0, 0, 0),
+            repeats: BTreeMap::new(),
             heads: BTreeMap::new(),
             asked: BTreeSet::new(),
             reads: Vec::new(),
         }
     }
 
-    /// Notes a node's own snapshot. Its purge follows at once.
-    pub const fn taken(&mut self, at_ns: u64, node: u64, last: u64) {
+    /// Judges a node's own snapshot. Its purge follows at once.
+    pub fn taken(&mut self, at_ns: u64, node: u64, last: u64) -> Option<Box<Violation>> {
         self.taken = (node, at_ns, last);
+        let (before, times) = self.repeats.entry(node).or_default();
+        *times = if std::mem::replace(before, last) == last { *times + 1 } else { 0 };
+        (*times > REPEATS_MAX).then(|| {
+            Violation::new(Property::Bounded, format!("node {node} takes the snapshot up to index {last} again and again"))
+        })
+    }
+
+    /// Notes a reason for which a node may take its snapshot again.
+    pub fn doubts(&mut self, node: u64) {
+        self.repeats.remove(&node);
     }
 
     /// Notes a message that a node takes.
@@ -54,6 +71,8 @@ impl Compaction {
             && self.heads.get(&node).is_none_or(|head| *head < first.index.0)
         {
             self.asked.insert((node, first));
+        } else if let Body::SnapshotAck { damaged: true, .. } = message.body {
+            self.doubts(node);
         }
     }
 
@@ -100,6 +119,7 @@ impl Compaction {
     /// Forgets a process that ended. Its last purge may be lost.
     pub fn ended(&mut self, node: u64) {
         self.heads.remove(&node);
+        self.doubts(node);
         self.reads.retain(|(by, _)| *by != node);
     }
 

@@ -18,6 +18,8 @@ pub(in crate::run) struct Disks {
     /// The number of faults that the atlas forbade, by kind.
     suppressed: BTreeMap<&'static str, u64>,
     power_losses: u64,
+    /// True if any disk has ever lacked promised data, or done something other than it was told.
+    has_spoilt: bool,
 }
 
 /// The record of one disk.
@@ -41,7 +43,12 @@ struct Notes {
 
 impl Disks {
     pub fn new(nodes: u64) -> Self {
-        Self { nodes: (0..nodes).map(|_| Notes::default()).collect(), suppressed: BTreeMap::new(), power_losses: 0 }
+        Self {
+            nodes: (0..nodes).map(|_| Notes::default()).collect(),
+            suppressed: BTreeMap::new(),
+            power_losses: 0,
+            has_spoilt: false,
+        }
     }
 
     pub const fn suppressed(&self) -> &BTreeMap<&'static str, u64> {
@@ -65,6 +72,7 @@ impl Disks {
         if let Some(notes) = self.of(node) {
             notes.broken = !disk.is_intact();
             notes.was_broken |= notes.broken;
+            self.has_spoilt |= notes.broken;
         }
     }
 
@@ -90,6 +98,7 @@ impl Disks {
 
     /// Records an anomaly. The role is recorded now, because a leader steps down before it ends itself.
     pub fn touched(&mut self, node: u64, touch: DiskAnomaly, leads: bool, marks: &mut Marks) {
+        self.has_spoilt |= !matches!(touch, DiskAnomaly::OutOfOrder | DiskAnomaly::Spared);
         let Some(notes) = self.of(node) else { return };
         notes.led |= leads;
         match touch {
@@ -165,6 +174,11 @@ impl Disks {
     /// Returns whether the media may ever have lacked promised data.
     pub fn was_damaged(&self, node: u64) -> bool {
         self.nodes.get(super::position(node)).is_some_and(|notes| notes.wrote_astray || notes.was_broken)
+    }
+
+    /// Returns whether any node may hold wrong data from any disk.
+    pub const fn may_have_spoilt_data(&self) -> bool {
+        self.has_spoilt
     }
 
     /// Records that a node gave up. Returns the facts that may justify it.

@@ -322,6 +322,9 @@ impl Judge {
             let needless = self.shipments.sent(&message.envelope, part, self.pipelines.acknowledged(node, to, term));
             self.found(needless);
         }
+        if matches!(message.body, Body::SnapshotAck { damaged: true, .. }) && !self.disks.may_have_spoilt_data() {
+            self.found(self::broken(Property::Recoverability, node, "reports damage, and no disk has spoilt any data"));
+        }
         if matches!(message.body, Body::Heartbeat { .. }) && self.violation.is_none() {
             self.violation = self.obligations.sent_heartbeat(node, at_ns);
         }
@@ -427,6 +430,7 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
             WorldEvent::DiskTouched { node, touch, .. } => {
                 let leads = self.cluster.leader() == Some(node.0);
                 self.disks.touched(node.0, touch, leads, &mut self.marks);
+self.compaction.doubts(node.0);
             }
             WorldEvent::DiskFaulted { node, fault, dealt, disk, .. } => {
                 self.disks.faulted(node.0, &fault, dealt, disk, &mut self.marks);

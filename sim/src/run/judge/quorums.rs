@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | a node becomes leader | voted for it in this term |
 //! | a leader sends a heartbeat, with check-quorum on | been heard within the longest election timeout |
+//! | a leader removes voters | been heard within the longest election timeout |
 //! | a leader serves reads | answered their round |
 //! | a leader gives a follower a read index | answered a round that began after the question |
 //! | a leader reads by lease | answered a round that began within the shortest election timeout |
@@ -33,6 +34,8 @@ pub(super) struct Quorums {
     lease_ns: u64,
     /// The longest time for which a leader may go on without a quorum.
     alone_ns: u64,
+    /// The time after which a leader knows that a follower is silent.
+    timeout_ns: u64,
     /// The longest time for which a witness may lead.
     witness_ns: u64,
     /// The last node with a state machine.
@@ -58,6 +61,8 @@ struct Count {
     peers: Vec<Peer>,
     /// The nodes that the leader's last change must not have made voters.
     unready: Vec<NodeId>,
+    /// The voters before the leader's last change, if the leader has had the time to notice silent ones.
+    voters_before: Vec<NodeId>,
 }
 
 /// The messages from one other node.
@@ -84,10 +89,13 @@ impl Count {
         self.peers.fill(Peer::default());
         self.recent.clear();
         self.unready.clear();
+        self.voters_before.clear();
     }
 
-    fn change_members(&mut self, at_ns: u64, node: u64) {
+    fn change_members(&mut self, at_ns: u64, node: u64, timeout_ns: u64) {
         let before = self.members.take().filter(|_| self.leads);
+        let is_calm = |before: &&Configuration| !before.is_joint() && self.since_ns + timeout_ns < at_ns;
+        self.voters_before = before.as_ref().filter(is_calm).map_or_else(Vec::new, |before| before.voters().to_vec());
         let behind = (1..).zip(&self.peers).filter(|(id, peer)| *id != node && peer.matched < self.committed);
         let had_no_vote = |id: &NodeId| before.as_ref().is_some_and(|before| !before.is_voter(*id));
         (self.unready, self.since_ns) = (behind.map(|(id, _)| NodeId(id)).filter(had_no_vote).collect(), at_ns);
@@ -105,6 +113,7 @@ impl Quorums {
             nodes: vec![count; nodes],
             lease_ns,
             alone_ns,
+            timeout_ns,
             witness_ns: timeout_ns.saturating_mul(4),
             replicas: settings::replicas(plan),
             has_regrouped: false,
@@ -117,6 +126,14 @@ impl Quorums {
         count.members = Some(members.clone());
         if let Some(voter) = count.unready.drain(..).find(|id| members.is_voter(*id)) {
             return broken(Property::Liveness, node, &format!("gives node {voter} a vote, which lacks committed entries"));
+        }
+        let (before, voters) = (std::mem::take(&mut count.voters_before), members.voters());
+        let is_heard = |id: &&NodeId| {
+            id.0 == node || count.peers.get(position(id.0)).is_some_and(|peer| peer.heard_ns + self.timeout_ns >= count.since_ns)
+        };
+        let only_removes = voters.len() < before.len() && voters.iter().all(|id| before.contains(id));
+        if only_removes && voters.iter().filter(is_heard).count() * 2 <= voters.len() {
+            return broken(Property::Liveness, node, "removes a voter, and hears no quorum of the rest");
         }
         if let Some(other) = members.members().into_iter().find(|id| members.is_witness(*id) != (id.0 > self.replicas)) {
             return broken(Property::Liveness, node, &format!("is wrong about whether node {other} is a witness"));
@@ -197,7 +214,7 @@ impl Quorums {
             Observation::Committed { index, .. } => (count.committed, count.has_committed) = (index.0, true),
             Observation::MembersChanged { .. } => {
                 self.has_regrouped = true;
-                count.change_members(at_ns, node);
+                count.change_members(at_ns, node, self.timeout_ns);
             }
             Observation::RoleChanged { role: RoleKind::Leader, .. } if count.lacks_quorum(node, |peer| peer.has_voted) => {
                 return broken(Property::ElectionSafety, node, "leads, and no quorum has voted for it");

@@ -158,7 +158,8 @@ impl Judge {
             Observation::SnapshotTaken { last } => {
                 self.checked(|judge| {
                     judge.saved.extend(judge.has_regrouped.then_some((node, last)));
-                    judge.compaction.taken(at_ns, node, last.index.0);
+                    let needless = judge.compaction.taken(at_ns, node, last.index.0);
+                    judge.found(needless);
                 });
                 self.marked(Mark::SnapshotTaken);
                 self.happened(Event::SnapshotTaken, node);
@@ -227,7 +228,9 @@ impl Judge {
 
 /// True for an event whose code seldom runs, and changes much.
 const fn is_rare(observation: &Observation) -> bool {
-    use Observation::{LogReplaced, MembersChanged, Mended, Recovered, RoleChanged, RotFound, SnapshotTaken, Truncated};
+    use Observation::{
+        LogReplaced, MembersChanged, Mended, Recovered, RoleChanged, RotFound, SnapshotDropped, SnapshotTaken, Truncated,
+    };
     matches!(
         observation,
         LogReplaced { .. }
@@ -236,6 +239,7 @@ const fn is_rare(observation: &Observation) -> bool {
             | Recovered { .. }
             | RoleChanged { .. }
             | RotFound { .. }
+            | SnapshotDropped { .. }
             | SnapshotTaken { .. }
             | Truncated { .. }
     )
