@@ -579,10 +579,14 @@ fn each_step_of_a_start_keeps_the_snapshot_that_covers_a_damaged_entry() {
     let (_, log) = member.files.iter_mut().find(|(name, _)| name.0.ends_with(".log")).expect("a segment");
     let at = log.windows(3).position(|bytes| bytes == b"one").expect("the value");
     log[at] ^= 1;
-    let names = snapshots(&member);
     member.begin_restart();
+    let mut crashes = Vec::new();
     while member.disk_works_once() {
-        assert!(member.files.contains_key(&names[0]), "a crash now would lose it");
+        crashes.push(member.files.clone());
     }
-    assert_eq!(member.node.applied(), LogIndex(4));
+    for (step, files) in crashes.into_iter().enumerate() {
+        member.files = files;
+        member.restart();
+        assert_eq!(member.node.applied(), LogIndex(4), "after a crash behind step {step}");
+    }
 }
