@@ -469,7 +469,7 @@ pub enum Refusal {
     ContradictsCommitted,
     /// A number so high that no run could reach it.
     Absurd,
-    /// A request for a vote while the present leader is alive. The request's term is ignored too.
+    /// A candidate's request while the present leader is alive. The request's term is ignored too.
     LeaderIsAlive,
     /// A request for a vote shortly after the node's start. The node may have heard a leader just before, so it ignores
     /// the request's term too.

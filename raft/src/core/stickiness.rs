@@ -2,7 +2,7 @@
 //!
 //! The node ignores requests for votes and pre-votes, and also the terms in them. So a member that was partitioned, or
 //! removed without knowing it, cannot depose a working leader. A leader also ignores the answers of a node that it has removed,
-//! because they may contain a later term, too. *Alive* means heard within the shortest election
+//! because they may contain a later term, too. So may the requests of a candidate with a damaged log for its entries. *Alive* means heard within the shortest election
 //! timeout; for the leader itself, that it heard from a quorum within that time. Requests of the leader itself are not
 //! ignored: it has stepped down or restarted, so there is no leader to wait for.
 //!
@@ -37,6 +37,9 @@ impl Core {
         match claim {
             _ if asked.term < self.hard.term => None,
             Claim::MayVote => self.is_bound(now, asked.from.node),
+            _ if asked.term > self.hard.term && matches!(body, Body::RequestEntries { .. }) => {
+                self.is_bound(now, asked.from.node)
+            }
             _ if asked.term > self.hard.term && self.has_removed(asked.from.node) && body.told_if_late().is_none() => {
                 self.leader_is_alive(now).then_some(Refusal::LeaderIsAlive)
             }

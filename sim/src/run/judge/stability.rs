@@ -55,7 +55,7 @@ struct Known {
     wrote_ns: Option<u64>,
     /// The time of the start, unless it was the first one.
     restarted_ns: Option<u64>,
-    /// The sender of the last message, if it asked for a vote.
+    /// The sender of the last message, if it asked for a vote, or for entries as a candidate does.
     candidate: Option<u64>,
     /// The members, if they have ever changed.
     members: Option<Configuration>,
@@ -102,7 +102,9 @@ impl Stability {
     pub fn took(&mut self, at_ns: u64, node: u64, term: u64, from: u64, message: &Message) {
         let (of, round) = (message.envelope.term.0, message.envelope.round);
         let Some(known) = self.of(node) else { return };
-        known.candidate = matches!(message.body, Body::RequestPreVote { .. } | Body::RequestVote { .. }).then_some(from);
+        let is_candidate =
+            matches!(message.body, Body::RequestPreVote { .. } | Body::RequestVote { .. } | Body::RequestEntries { .. });
+        known.candidate = is_candidate.then_some(from);
         match message.body {
             Body::Append { .. } | Body::Heartbeat { .. } if of >= term => known.leader = Some((from, at_ns)),
             Body::Appended { .. } | Body::HeartbeatAck { .. } if known.leads == Some(of) => {
