@@ -46,8 +46,8 @@ pub struct Config {
     /// [`Request::LeaseQuery`](crate::node::request::Request::LeaseQuery) relies on it, at all members. Default 10,000, which is 1 %: clocks
     /// that are being corrected differ by at most a twentieth of it.
     pub clock_drift_ppm: u32,
-    /// The most bytes that a starting node reads from its log at once, from [`PIECE_BYTES_MIN`] to [`PIECE_BYTES_MAX`]. Default 4 MiB,
-    /// which is the maximum: a quarter of it makes a start a tenth slower, because one thread reads for another.
+    /// The most bytes that a start or a repair reads from the log at once, from [`PIECE_BYTES_MIN`] to [`PIECE_BYTES_MAX`]. Default
+    /// 4 MiB, which is the maximum: a quarter of it makes a start a tenth slower, because one thread reads for another.
     pub piece_bytes: u64,
     /// The simulated duration of a command: the shortest and the longest. Default `(0, 0)`. It has no effect in a server, where
     /// each command takes the time that it needs.

@@ -199,18 +199,19 @@ impl SegmentId {
     /// Reads a name; `None` if it is not exactly one that [`Self::file_name`] gives.
     #[must_use]
     pub fn parse(name: &FileName) -> Option<Self> {
-        Self::parse_numbers(name, ".log").filter(|segment| segment.file_name() == *name)
+        Self::parse_numbers(name, ".log")
     }
 
     /// As [`Self::parse`], for [`Self::unfinished_name`].
     #[must_use]
     pub fn parse_unfinished(name: &FileName) -> Option<Self> {
-        Self::parse_numbers(name, ".new").filter(|segment| segment.unfinished_name() == *name)
+        Self::parse_numbers(name, ".new")
     }
 
     fn parse_numbers(name: &FileName, ending: &str) -> Option<Self> {
         let (base, unique) = name.0.strip_prefix("wal-")?.strip_suffix(ending)?.split_once('-')?;
-        let number = |hex: &str| u64::from_str_radix(hex, 16).ok();
+        let is_exact = |hex: &str| hex.len() == 16 && hex.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
+        let number = |hex: &str| u64::from_str_radix(hex, 16).ok().filter(|_| is_exact(hex));
         Some(Self { base: LogIndex(number(base)?), unique: number(unique)? })
     }
 }

@@ -27,7 +27,7 @@ use crate::entry::{Entry, StoredEntry};
 use crate::process::{DiskError, DiskOp, DiskReply};
 use crate::types::{LogId, LogIndex};
 
-/// Length of a read, unless a single frame is longer. Also the length at which a write ends.
+/// The longest write, and the longest read unless a single frame is longer.
 const PIECE_BYTES: u64 = 1 << 20;
 
 /// The payloads to write, and the segment that is being written again.
@@ -57,6 +57,8 @@ struct Work {
     segment: SegmentId,
     /// The entry for whose sake this segment is written.
     index: LogIndex,
+    /// Length of a read, unless a single frame is longer.
+    piece_bytes: u64,
     /// The new file's bytes: the header and whole frames.
     bytes: Vec<u8>,
     /// The position behind them; `None` before the header was read.
@@ -101,7 +103,7 @@ impl Mending {
     }
 
     /// The next operation, if none is under way. `newest` is the segment that is being written.
-    pub(super) fn next(&mut self, places: &Places, newest: SegmentId) -> Next {
+    pub(super) fn next(&mut self, places: &Places, newest: SegmentId, piece_bytes: u64) -> Next {
         while let Some(index) = self.known.first_key_value().map(|(index, _)| *index)
             && !self.waits
             && !self.is_under_way()
@@ -110,9 +112,9 @@ impl Mending {
                 None => _ = self.known.remove(&index), // It was purged or truncated.
                 Some(place) if place.segment == newest => return Next::Close,
                 Some(place) => {
-                    let mut work = Work::on(place.segment, index);
+                    let mut work = Work::on(place.segment, index, piece_bytes.min(PIECE_BYTES));
                     work.writes = self.has_failed.then(VecDeque::new);
-                    let read = work.read(PIECE_BYTES);
+                    let read = work.read(SECTOR);
                     self.state = State::Works(Box::new(work));
                     return Next::Do(read);
                 }
@@ -161,10 +163,11 @@ impl Mending {
 }
 
 impl Work {
-    const fn on(segment: SegmentId, index: LogIndex) -> Self {
+    const fn on(segment: SegmentId, index: LogIndex, piece_bytes: u64) -> Self {
         Self {
             segment,
             index,
+            piece_bytes,
             bytes: Vec::new(),
             reader: None,
             asked: 0,
@@ -175,7 +178,9 @@ impl Work {
         }
     }
 
-    fn read(&mut self, len: u64) -> DiskOp {
+    /// Reads the next piece, and more if more is `needed`.
+    fn read(&mut self, needed: u64) -> DiskOp {
+        let len = needed.max(self.piece_bytes);
         self.asked = len;
         DiskOp::Read { file: self.segment.file_name(), offset: self.bytes.len() as u64, len }
     }
@@ -206,7 +211,7 @@ impl Work {
                 }
                 Step::Incomplete { needed } if !is_at_end => {
                     self.reader = Some(reader);
-                    return Ok(Some(self.read(needed.max(PIECE_BYTES))));
+                    return Ok(Some(self.read(needed)));
                 }
                 Step::Incomplete { .. } | Step::Invalid(_) => return Err(Hopeless),
             };

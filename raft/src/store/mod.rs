@@ -96,7 +96,7 @@ pub struct Options {
     pub initialize: bool,
     /// Upper limit of the payload bytes that a recovery keeps in memory. It keeps those of the newest entries.
     pub cache_bytes: u64,
-    /// The most bytes that a recovery reads at once.
+    /// The most bytes that a recovery or a repair reads at once.
     pub piece_bytes: u64,
     /// The mutant that is active, if any.
     #[cfg(feature = "mutants")]

@@ -190,8 +190,8 @@ impl Log {
     }
 
     /// The next operation that writes lost payloads, if none is under way.
-    pub(super) fn mend(&mut self) -> Option<DiskOp> {
-        match self.mending.as_mut()?.next(&self.places, self.segment) {
+    pub(super) fn mend(&mut self, options: &Options) -> Option<DiskOp> {
+        match self.mending.as_mut()?.next(&self.places, self.segment, options.piece_bytes) {
             mending::Next::Do(op) => Some(op),
             mending::Next::Close => {
                 self.must_close = true;

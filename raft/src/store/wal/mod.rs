@@ -180,7 +180,7 @@ impl Wal {
         if self.mending.is_none()
             && let WalState::Open(log) = &mut self.state
             && log.mending.is_some()
-            && let Some(op) = log.mend()
+            && let Some(op) = log.mend(&self.options)
         {
             self.mending = Some(self.start_beside(op, out));
         }
