@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use madsim::runtime::{NodeHandle, Runtime};
 use squall_raft::config::Config;
 use squall_raft::node::request::{Refused, Reply, Request};
@@ -23,6 +24,7 @@ pub(super) struct ClusterGateway {
     client: ClusterClient<SimEnv>,
     shared: Arc<Shared>,
     clients: NodeHandle,
+    last_query: Option<Bytes>,
 }
 
 impl ClusterGateway {
@@ -37,7 +39,7 @@ impl ClusterGateway {
         let of_client = env.clone();
         let opened = clients.spawn(async move { ClusterClient::with_connections(of_client, options) });
         let client = runtime.block_on(opened).expect("nobody aborts it");
-        Self { client, shared: Arc::clone(&env.shared), clients: clients.clone() }
+        Self { client, shared: Arc::clone(&env.shared), clients: clients.clone(), last_query: None }
     }
 
     /// The node that is asked first, as far as is known.
@@ -45,8 +47,16 @@ impl ClusterGateway {
         self.client.leader().unwrap_or(NodeId(1))
     }
 
+    /// The client with this time limit, and the last query that it was given.
+    pub(super) fn last_query(&self, patience: Duration) -> Option<(ClusterClient<SimEnv>, Bytes)> {
+        Some((self.client.within(patience), self.last_query.clone()?))
+    }
+
     /// Sends a request. Its outcome comes through the journal.
-    pub(super) fn ask(&self, client: ClientId, handle: RequestHandle, request: Request, patience_ns: u64) {
+    pub(super) fn ask(&mut self, client: ClientId, handle: RequestHandle, request: Request, patience_ns: u64) {
+        if let Request::Query { query } | Request::LeaseQuery { query } | Request::FollowerQuery { query } = &request {
+            self.last_query = Some(query.clone());
+        }
         let (cluster, shared) = (self.client.within(Duration::from_nanos(patience_ns)), Arc::clone(&self.shared));
         self.clients.spawn(async move {
             let answered = |(applied, output)| Reply::Answered { applied, output };

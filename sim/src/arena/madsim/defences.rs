@@ -33,7 +33,8 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
     /// Kills all servers but one, and judges that one's defences.
     pub(super) fn audit_defences(&self) -> Option<Box<Violation>> {
         // Node 2 has no tight limits.
-        let at = if self.hosts.len() > 2 && self.boot_key.is_multiple_of(2) { 2 } else { 0 };
+        let order = if self.boot_key.is_multiple_of(2) { [2, 0] } else { [0, 2] };
+        let at = order.into_iter().find(|at| self.hosts.get(*at).is_some_and(|host| lock(&host.server).is_some()))?;
         let host = &self.hosts[at];
         let slot = lock(&host.server);
         let server = slot.as_ref()?;
@@ -60,7 +61,9 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
     fn receive(&self, at: usize, server: &Server<M, env::SimEnv>, visitor: Visitor, beat_ns: u64) -> Result<(), String> {
         let Visitor { is_greeted, stays_ns: (min_ns, max_ns), counter, .. } = visitor;
         let before = counter(&server.stats());
+        self.shared.machine(at).has_deaf_peers = visitor.is_deaf;
         let visit = self.as_client(visit(env::address(at), visitor, Duration::from_nanos(beat_ns)));
+        self.shared.machine(at).has_deaf_peers = false;
         let (was_greeted, stayed) = visit.map_err(|error| format!("cannot be reached: {error}"))?;
         if stayed > Duration::from_nanos(max_ns + SLACK_NS) {
             Err(format!("keeps the connection, expected its end within {max_ns} ns"))
@@ -96,7 +99,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
     }
 
     /// Runs a task on the clients' machine.
-    fn as_client<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> T {
+    pub(super) fn as_client<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> T {
         let clients = self.runtime.handle().get_node(self.clients).expect("the clients' machine");
         self.runtime.block_on(clients.spawn(task)).expect("nobody aborts it")
     }

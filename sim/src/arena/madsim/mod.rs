@@ -20,6 +20,7 @@ mod dials;
 mod emit;
 mod env;
 mod gateway;
+mod halt;
 mod journal;
 mod limits;
 mod names;
@@ -350,7 +351,8 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
         (0..self.hosts.len()).for_each(|at| self.audit_counters(at));
         if self.is_at_rest && self.violation.is_none() {
             let is_tight = self.driver.is_some_and(|driver| driver.is_tight);
-            self.violation = self.audit_names().or_else(|| if is_tight { self.audit_defences() } else { None });
+            self.violation =
+                self.audit_names().or_else(|| if is_tight { self.audit_halt().or_else(|| self.audit_defences()) } else { None });
         }
         self.hosts.iter().for_each(|host| drop(lock(&host.server).take()));
         self.violation.take()

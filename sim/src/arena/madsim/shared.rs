@@ -72,6 +72,8 @@ pub(super) struct Machine {
     pub(super) applies: bool,
     /// True if its streams take only parts of some writes.
     pub(super) has_short_writes: bool,
+    /// True if its new streams take the handshake, and then stay full.
+    pub(super) has_deaf_peers: bool,
     /// The name by which it has last dialled each machine.
     pub(super) dialled: BTreeMap<usize, String>,
 }
@@ -90,6 +92,7 @@ impl Machine {
             refusals: 0,
             applies: false,
             has_short_writes: false,
+            has_deaf_peers: false,
             dialled: BTreeMap::new(),
         }
     }

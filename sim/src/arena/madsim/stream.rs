@@ -107,6 +107,8 @@ pub(super) struct Stream {
     writes: Option<u64>,
     /// The sleep until the stream takes more, after a short write.
     full: Option<Sleep>,
+    /// The number of writes that it still takes, if the other side reads nothing.
+    room: Option<u32>,
 }
 
 impl Stream {
@@ -114,6 +116,7 @@ impl Stream {
         let end = Arc::new(End::new(shared.local_now(here)));
         shared.add_end(here, there, &end);
         let writes = shared.machine(here).has_short_writes.then_some(0);
+        let room = shared.machine(here).has_deaf_peers.then_some(1);
         let mut stream = Self {
             inner,
             end,
@@ -128,6 +131,7 @@ impl Stream {
             late: None,
             writes,
             full: None,
+            room,
         };
         stream.len_max = stream.draw_len_max();
         stream
@@ -238,6 +242,11 @@ impl AsyncRead for Stream {
 impl AsyncWrite for Stream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         self.end.check()?;
+        match &mut self.room {
+            Some(0) => return Poll::Pending,
+            Some(writes) => *writes -= 1,
+            None => {}
+        }
         if let Some(full) = &mut self.full {
             std::task::ready!(Pin::new(full).poll(cx));
             self.full = None;

@@ -1,6 +1,6 @@
 //! Checks the guarantees of a stream transport: each message arrives at most once, unchanged, and in order within its lane.
 //!
-//! Messages may be lost when a connection breaks or a queue is full. No other deviation is allowed.
+//! A bulk message never overtakes a control message. Messages may be lost when a connection breaks or a queue is full. No other deviation is allowed.
 //!
 //! Not here: the engine's reaction to a violation. The engine tolerates worse networks.
 
@@ -32,12 +32,15 @@ impl Transport {
         // Earlier messages that are still here are lost, because the lane is a queue.
         while let Some((number, sent)) = queue.pop_front() {
             if sent == *message {
+                if let Some(control) = self.under_way.get_mut(&(from, to, false)).filter(|_| is_bulk(message)) {
+                    while control.pop_front_if(|(earlier, _)| *earlier < number).is_some() {}
+                }
                 return Ok(number);
             }
         }
         let label = message.label();
         let found = format!(
-            "found `{}` of term {} up to index {} from node {from} at node {to}, expected only what was sent, once and in order",
+            "found `{}` of term {} up to index {} from node {from} at node {to}, expected only what was sent, once and in order, and ahead of later bulk messages",
             label.kind, label.term, label.last_index
         );
         Err(Violation::new(Property::Transport, found))
@@ -71,6 +74,19 @@ mod tests {
         assert_eq!(transport.delivered(A, B, &beat(4)).unwrap(), 4);
         let repeated = transport.delivered(A, B, &beat(4)).unwrap_err();
         assert_eq!(repeated.property, Property::Transport);
+    }
+
+    #[test]
+    fn only_a_control_message_may_overtake_the_other_lane() {
+        let append = Message { envelope: Envelope::default(), body: Body::Forward { command: "c".into() } };
+        assert!(is_bulk(&append));
+        for (first, second, is_allowed) in [(&append, &beat(1), true), (&beat(1), &append, false)] {
+            let mut transport = Transport::default();
+            transport.sent(1, A, B, first.clone());
+            transport.sent(2, A, B, second.clone());
+            transport.delivered(A, B, second).unwrap();
+            assert_eq!(transport.delivered(A, B, first).is_ok(), is_allowed);
+        }
     }
 
     #[test]

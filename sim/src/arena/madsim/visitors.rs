@@ -26,6 +26,8 @@ pub(super) struct Visitor {
     pub says: Vec<u8>,
     /// True if it goes on with pings.
     pub pings: bool,
+    /// True if it takes nothing but the server's handshake.
+    pub is_deaf: bool,
     /// The number of equal visitors that come first, and stay.
     pub behind: usize,
     /// True if the server answers its handshake.
@@ -39,7 +41,14 @@ pub(super) struct Visitor {
 impl Visitor {
     /// A visitor whose bytes are refused at once.
     fn malformed(who: &'static str, says: Vec<u8>) -> Self {
-        Self { who, says, pings: false, behind: 0, is_greeted: false, stays_ns: (0, 0), counter: |stats| stats.malformed }
+        let counter = |stats: &Stats| stats.malformed;
+        Self { who, says, pings: false, is_deaf: false, behind: 0, is_greeted: false, stays_ns: (0, 0), counter }
+    }
+
+    /// A visitor that goes on with pings, and takes nothing. The server waits until a short write is overdue.
+    fn deaf(who: &'static str, says: Vec<u8>, limits: &Limits) -> Self {
+        let stays_ns = (limits.write_ns, limits.write_deadline_ns(limits.write_bytes + (1 << 10)));
+        Self { pings: true, is_deaf: true, stays_ns, counter: |stats| stats.write_timeouts, ..Self::malformed(who, says) }
     }
 
     /// A visitor whose handshake is refused.
@@ -82,6 +91,7 @@ fn clients(client: &Hello, limits: &Limits) -> Vec<Visitor> {
         Visitor::refused("a client of another node", &Hello { to: UNKNOWN, ..*client }),
         Visitor::idle("a silent client", then(Vec::new()), limits.session_idle_ns),
         Visitor::idle("a client that stops inside of a frame", then(cut_short(request())), limits.session_idle_ns),
+        Visitor::deaf("a client that takes no answer", then(request()), limits),
         Visitor::malformed("a client with a reply", then(reply)),
         Visitor::malformed("a client with too long a frame", then(ping_of_length(limits.codec.frame_bytes_max + 1))),
         Visitor { behind: limits.sessions_max, ..Visitor::refused("one client too many", client) },
@@ -99,6 +109,7 @@ fn members(client: &Hello, (from, to): (Peer, Peer), limits: &Limits) -> Vec<Vis
     let endless = Visitor::idle("a member whose frame never ends", then(ping_of_length(length)), frame_ns);
     let greeted = [
         Visitor::idle("a member with messages for others", then(astray.map(heartbeat).concat()), limits.idle_ns),
+        Visitor::deaf("a member that takes no message", then(Vec::new()), limits),
         Visitor::malformed("a member with a request", then(request())),
         Visitor::malformed("a member with too long a frame", then(ping_of_length(length + 1))),
         Visitor { counter: |stats| stats.impostors, ..impostor },
