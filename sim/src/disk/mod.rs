@@ -135,9 +135,19 @@ impl Disk {
         }
     }
 
-    /// Cuts the power of a disk without a device. The key draws what survives.
-    pub(crate) fn cut_power(&mut self, key: u64) {
-        self.lose_power(key, &|stamp, sector, field| device::draw(key, stamp, sector, field));
+    /// Cuts the power of a disk without a device. The key draws what survives. Each write that does not survive is torn, with
+    /// garbage in a quarter of its sectors or more.
+    pub(crate) fn tear_unsynced(&mut self, key: u64) {
+        self.lose_power(key, &|stamp, sector, field| match (field, device::draw(key, stamp, sector, field)) {
+            (Field::CutAt, bits) => bits & !3 | power::TORN_IN_SECTORS,
+            (Field::Garbage, bits) if bits & 8 == 0 => bits & !7,
+            (_, bits) => bits,
+        });
+    }
+
+    /// Cuts the power of a disk without a device. No unsynced change survives.
+    pub(crate) fn lose_unsynced(&mut self) {
+        self.lose_power(0, &|_, _, _| 0);
     }
 
     /// A copy that is never full.

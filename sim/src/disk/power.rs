@@ -28,6 +28,9 @@ const SECTOR: u64 = 512;
 /// The possible shares of kept unsynced changes. Each power loss draws one of them.
 const KEPT_PPM: [u32; 4] = [0, 250_000, 500_000, 900_000];
 
+/// The two lowest bits of the draw that tears a write in sectors.
+pub(super) const TORN_IN_SECTORS: u64 = 2;
+
 /// The fate of one unsynced change in a power loss.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteFate {
@@ -257,7 +260,7 @@ impl Pending<Edit> {
         };
         let cut = draw(self.stamp, 0, Field::CutAt);
         match cut & 3 {
-            2 => write_sectors(image, *offset, bytes, |sector, field| draw(self.stamp, sector, field)),
+            TORN_IN_SECTORS => write_sectors(image, *offset, bytes, |sector, field| draw(self.stamp, sector, field)),
             3 => {
                 let kept = below(cut, bytes.len() as u64);
                 image.write(*offset, &bytes[..usize::try_from(kept).unwrap_or(0)]);

@@ -8,7 +8,7 @@ use squall_raft::core::Core;
 use squall_raft::core::role::Role;
 use squall_raft::node::Node;
 use squall_raft::observation::Observation;
-use squall_raft::process::FileName;
+use squall_raft::process::{DiskOp, FileName};
 use squall_raft::store::names::Owner;
 use squall_raft::store::revival::read_snapshot;
 use squall_raft::store::snapshot::{SnapshotFault, file_name};
@@ -40,6 +40,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         let mut nodes = Vec::new();
         for (node, at_ns, observation) in std::mem::take(&mut self.judge.to_audit) {
             nodes.push(node);
+            self.steps.observed(node, &observation);
             // In some arenas a step has many inputs, and the node has moved on.
             if at_ns == self.arena.now() {
                 self.audit_moment(NodeId(node), observation);
@@ -76,6 +77,14 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         if let Observation::SnapshotTaken { last } = observation {
             self.audit_purge(node, last.index);
         }
+        if let Observation::Purged { through } = observation
+            && let Some(needed) = self.needed_behind(node).filter(|needed| *needed < through)
+        {
+            self.found_in(
+                node,
+                &format!("found the log purged up to index {through}, and a follower gets a snapshot up to {needed}"),
+            );
+        }
     }
 
     /// Judges files on which a node begins to rely. A power loss seldom comes at the moment that shows a missing sync.
@@ -84,6 +93,16 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         if let Some(file) = self.arena.with_disk(node, unsynced).flatten().filter(|_| self.judge.disks.is_sound(node.0)) {
             let found = format!("node {node} relies on {}, and has not synced the file or its name", file.0);
             self.judge.violation.get_or_insert_with(|| Violation::new(Property::AcknowledgedDurable, found));
+        }
+    }
+
+    /// Judges a frame that a running node begins to write. A start takes a frame for rotten if torn data lies behind it.
+    pub(super) fn audit_frame(&mut self, node: NodeId, op: &DiskOp) {
+        if let DiskOp::WriteSync { file, .. } = op
+            && matches!(Owner::of(file), Owner::Segment(_))
+            && self.judge.cluster.get(node.0).is_some_and(|view| view.running)
+        {
+            self.audit_synced(node, |other| other == file);
         }
     }
 
@@ -141,19 +160,26 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 
     /// Judges how much of its log a node keeps, at the instant when it has taken a snapshot up to `last`.
     fn audit_purge(&mut self, node: NodeId, last: LogIndex) {
-        let (now, span_ns) = (self.arena.local_now(node).unwrap_or_default(), self.plan.engine.election_timeout.high.0);
+        let needed = self.needed_behind(node).map_or(u64::MAX, |needed| needed.0);
         let audit = |process: &Node<S::Machine>| {
             let core = process.core().filter(|_| !process.knows_older_release())?;
-            let followers = if let Role::Leader(leader) = core.role() { &leader.followers[..] } else { &[] };
-            let heard = followers.iter().filter(|(_, progress)| progress.heard_at.is_within_ns(span_ns, now));
-            let needed = heard.filter_map(|(_, progress)| progress.snapshot()).map(|sent| sent.index.0);
-            let due = needed.fold(last.0.saturating_sub(self.plan.engine.trailing_entries), u64::min);
+            let due = last.0.saturating_sub(self.plan.engine.trailing_entries).min(needed);
             let (head, due) = (core.log().head().index.0, due.min(core.durable_log().index.0));
             (head < due).then(|| format!("found the log purged up to index {head} beside a new snapshot, expected index {due}"))
         };
         if let Some(error) = self.arena.with_process(node, audit).flatten() {
             self.found_in(node, &error);
         }
+    }
+
+    /// The end of the oldest snapshot that a leader sends to a follower that answers. That follower goes on with the log behind it.
+    fn needed_behind(&self, node: NodeId) -> Option<LogIndex> {
+        let (now, span_ns) = (self.arena.local_now(node)?, self.plan.engine.election_timeout.high.0);
+        self.arena.with_process(node, |process| {
+            let Role::Leader(leader) = process.core()?.role() else { return None };
+            let heard = leader.followers.iter().filter(|(_, progress)| progress.heard_at.is_within_ns(span_ns, now));
+            heard.filter_map(|(_, progress)| progress.snapshot()).map(|sent| sent.index).min()
+        })?
     }
 }
 

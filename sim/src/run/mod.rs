@@ -14,6 +14,7 @@
 //! A run has one thread, and its plan is its only input. Not here: many runs and panics ([`crate::campaign`]). Read
 //! next: [`Run`], then [`clients`], [`faults`], `phases`, [`finish`].
 
+mod alarms;
 mod audits;
 pub mod clients;
 mod crash;
@@ -44,8 +45,9 @@ use squall_raft::node::{Node, NodeConfig};
 use squall_raft::store;
 use squall_raft::types::NodeId;
 
+use self::alarms::AlarmToken;
 use self::clients::{Client, ClientAction, ClientContext, HistoryOf, Sources, Totals};
-use self::faults::actions::{AlarmKind, Outputs};
+use self::faults::actions::Outputs;
 use self::faults::{Calm, Faults};
 use self::finish::Outcome;
 pub use self::judge::Judge;
@@ -133,6 +135,8 @@ pub struct Run<S: Subject, A = World<Node<<S as Subject>::Machine>>> {
     stores: BTreeMap<NodeId, store::Options>,
     /// The number of drills so far.
     drills: u32,
+    /// The steps of the nodes' logs so far, for drills.
+    steps: drills::Steps,
     ended: Option<Ending>,
     /// The marks before the last leader was killed. Later ones do not count.
     marks_before_silence: Option<Marks>,
@@ -161,65 +165,6 @@ pub(crate) enum Ending {
     Unavailable,
     /// A property is violated.
     Violated(Box<Violation>),
-}
-
-/// The reason for an alarm in the arena. It is packed into one word: kind, then number.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum AlarmToken {
-    Client {
-        client: u32,
-        generation: u32,
-    },
-    Reminder(u32),
-    Fault(AlarmKind),
-    Late(u32),
-    /// The supervisor starts this node if it is down.
-    Supervisor(u64),
-    /// The operator looks after a node that has lost its disk.
-    Renewal(u64),
-    SafetyEnds,
-    WorkEnds,
-    Poll,
-}
-
-impl AlarmToken {
-    #[expect(clippy::cast_possible_truncation, reason = "node numbers are small")]
-    const fn pack(self) -> u64 {
-        let (kind, high, low) = match self {
-            Self::Client { client, generation } => (1, client, generation),
-            Self::Fault(AlarmKind::Begin(i)) => (2, 0, i),
-            Self::Fault(AlarmKind::End(i)) => (3, 0, i),
-            Self::Fault(AlarmKind::Flap(i)) => (4, 0, i),
-            Self::Late(i) => (5, 0, i),
-            Self::SafetyEnds => (6, 0, 0),
-            Self::WorkEnds => (7, 0, 0),
-            Self::Poll => (8, 0, 0),
-            Self::Reminder(client) => (9, 0, client),
-            // A cluster has a handful of nodes.
-            Self::Supervisor(node) => (10, 0, node as u32),
-            Self::Renewal(node) => (11, 0, node as u32),
-        };
-        kind << 56 | (high as u64) << 32 | low as u64
-    }
-
-    #[expect(clippy::cast_possible_truncation, reason = "the parts were packed from u32")]
-    const fn unpack(word: u64) -> Option<Self> {
-        let (high, low) = ((word >> 32) as u32 & 0xff_ffff, word as u32);
-        Some(match word >> 56 {
-            1 => Self::Client { client: high, generation: low },
-            2 => Self::Fault(AlarmKind::Begin(low)),
-            3 => Self::Fault(AlarmKind::End(low)),
-            4 => Self::Fault(AlarmKind::Flap(low)),
-            5 => Self::Late(low),
-            6 => Self::SafetyEnds,
-            7 => Self::WorkEnds,
-            8 => Self::Poll,
-            9 => Self::Reminder(low),
-            10 => Self::Supervisor(low as u64),
-            11 => Self::Renewal(low as u64),
-            _ => return None,
-        })
-    }
 }
 
 /// Passes events to the run's own observer and to a second one. The second one is a trait object, so that a run is
@@ -304,6 +249,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         let mut run = Self {
             stores: nodes.iter().map(|(node, config)| (*node, store::Options::from(&config.raft))).collect(),
             drills: 0,
+            steps: drills::Steps::default(),
             arena: A::new(entropy, nodes, settings::world(&plan)),
             judge: Judge::new(&plan, watch),
             faults,
@@ -407,6 +353,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         // Before the run acts, because the judge has seen everything that the nodes did until now.
         if self.options.checks && (self.arena.events() >= self.audit_turn.due || !self.judge.to_audit.is_empty()) {
             self.audit_nodes();
+        }
+        if self.judge.disk_ops.as_ref().is_some_and(|ops| !ops.is_empty()) {
+            self.drill_outages();
         }
         match step {
             Step::Internal => {}

@@ -315,6 +315,7 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
         ("disk_drills", engine.disk_drills),
         ("other_reads", engine.other_reads),
         ("addresses", engine.addresses),
+        ("careless_operators", engine.careless_operators),
         ("tight_driver", engine.tight_driver),
         ("preallocate", engine.preallocate),
     ];

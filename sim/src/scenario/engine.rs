@@ -252,7 +252,7 @@ settings! {
         set(_config): { let _of_the_clients = cluster_clients; };
     }
 
-    /// The most bytes that a starting node reads from its log at once.
+    /// The most bytes that a start or a repair reads from the log at once.
     piece_bytes {
         said: Range<u64> = Range { low: 2 << 10, high: 64 << 10 }, [];
         drawn: u64, [default = "large_pieces", skip_serializing_if = "are_large_pieces"];
@@ -322,6 +322,15 @@ settings! {
         draw(pick, engine): pick.setting("addresses", engine.addresses);
         say(addresses): Range::fixed(addresses);
         set(_config): { let _of_the_operators = addresses; };
+    }
+
+    /// True if drawn changes of the members have a condition, and some are invalid.
+    careless_operators {
+        said: Range<bool> = Range::fixed(false), [];
+        drawn: bool, [default, skip_serializing_if = "is_off"];
+        draw(pick, engine): pick.setting("careless_operators", engine.careless_operators);
+        say(careless_operators): Range::fixed(careless_operators);
+        set(_config): { let _of_the_operators = careless_operators; };
     }
 
     /// The voters without a state machine, which are the last nodes.

@@ -293,6 +293,7 @@ mod sound {
                 disk_drills: Range { low: false, high: true },
                 other_reads: Range { low: false, high: true },
                 addresses: Range { low: false, high: true },
+                careless_operators: Range { low: false, high: true },
                 tight_driver: Range { low: false, high: true },
                 older_snapshots: Range { low: 0, high: 2 },
                 cluster_clients: Range { low: false, high: true },

@@ -32,6 +32,15 @@ impl DiskCopy {
         self.disk.execute(op, self.stamp)
     }
 
+    /// Executes an operation as far as the page cache.
+    pub fn execute_unsynced(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError> {
+        match op.clone() {
+            DiskOp::WriteSync { file, offset, bytes } => self.execute(&DiskOp::Write { file, offset, bytes }),
+            DiskOp::Sync { .. } | DiskOp::SyncDir => Ok(DiskReply::Done),
+            op => self.execute(&op),
+        }
+    }
+
     /// Executes an operation that must succeed.
     pub fn demand(&mut self, op: &DiskOp) -> Result<DiskReply, String> {
         self.execute(op).map_err(|error| format!("found a disk operation that ends with {error:?}, expected a valid one"))
@@ -65,14 +74,12 @@ impl DiskCopy {
         let mut ops = Vec::new();
         let mut wal = Wal::boot(self.options, BootNumber(self.stamp.boot), &mut ops);
         while changes > 0 && !ops.is_empty() {
-            let (op, mut what) = ops.remove(0);
+            let (op, what) = ops.remove(0);
             changes -= u64::from(matches!(what, DiskOp::Write { .. } | DiskOp::WriteSync { .. } | DiskOp::Rename { .. }));
-            if let (0, DiskOp::WriteSync { file, offset, bytes }) = (changes, what.clone()) {
-                what = DiskOp::Write { file, offset, bytes };
-            }
-            wal.disk_done(op, self.execute(&what), &mut ops);
+            let result = if changes == 0 { self.execute_unsynced(&what) } else { self.execute(&what) };
+            wal.disk_done(op, result, &mut ops);
         }
-        self.disk.cut_power(key);
+        self.disk.tear_unsynced(key);
     }
 
     /// Executes operations until the store has none left. Returns its last event.

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use squall_raft::log_view::View;
 use squall_raft::process::{DiskOp, FileName};
 use squall_raft::store::Recovered;
-use squall_raft::store::format::{SECTOR_BYTES, SegmentId};
+use squall_raft::store::format::{SECTOR_BYTES, SECTOR_ROOM_BYTES, SegmentId};
 
 use super::copy::DiskCopy;
 use super::{repair, same};
@@ -35,15 +35,13 @@ pub(super) fn judge(disk: DiskCopy, before: &Recovered, key: u64) -> Result<(), 
 
 /// A mishap in words, and its operations. `below` draws a number by its field.
 fn draw(disk: &mut DiskCopy, below: impl Fn(u64, usize) -> usize) -> (String, Vec<DiskOp>) {
-    let mut segments: Vec<_> =
-        disk.disk.names().filter_map(|file| Some((SegmentId::parse(file)?.unique, file.clone()))).collect();
-    segments.sort_unstable();
+    let mut segments = segments(disk);
     // Half of them meet the newest segment, where damage is hard to tell from a torn write.
     let newest = segments.len() - 1;
     let at = below(0, 2 * segments.len()).min(newest);
     let file = segments.swap_remove(at).1;
     let (name, content) = (file.0.clone(), disk.read(&file));
-    let sectors = content.chunks_exact(SECTOR_BYTES).rposition(|sector| sector != [0; SECTOR_BYTES]).map_or(1, |last| last + 1);
+    let sectors = written_sectors(&content);
     let [sector, other] = [1, 2].map(|field| below(field, sectors) * SECTOR_BYTES);
     // Headers lie at the beginning of sectors.
     let byte = sector + below(3, SECTOR_BYTES >> below(4, 4));
@@ -64,6 +62,33 @@ fn draw(disk: &mut DiskCopy, below: impl Fn(u64, usize) -> usize) -> (String, Ve
         4 => (format!("a copy of the sector at {other} to {sector} of {name}"), write(sector, &content[other..][..SECTOR_BYTES])),
         _ => (format!("a flipped bit at {byte} of {name}"), write(byte, &[content[byte] ^ 1 << below(6, 8)])),
     }
+}
+
+/// Damages the end of the log so that its last frame looks torn, and puts a torn write behind it. Only that write shows that the
+/// frame was synced, and a start is about to erase it.
+pub(super) fn rot_before_torn_write(disk: &mut DiskCopy) -> Result<(), String> {
+    let Some((_, file)) = segments(disk).pop() else { return Ok(()) };
+    let content = disk.read(&file);
+    let offset = (written_sectors(&content) - 1) * SECTOR_BYTES;
+    let Some(sector) = content.get(offset..offset + SECTOR_BYTES) else { return Ok(()) };
+    let mut bytes = [sector, &[0xa5; SECTOR_BYTES]].concat();
+    let last = sector[..SECTOR_ROOM_BYTES].iter().rposition(|byte| *byte != 0).unwrap_or_default();
+    bytes[last] ^= 1;
+    bytes[SECTOR_ROOM_BYTES..SECTOR_BYTES].fill(0);
+    disk.demand(&DiskOp::WriteSync { file, offset: offset as u64, bytes: bytes.into() }).map(drop)
+}
+
+/// The unique ids and names of all segments, oldest first.
+fn segments(disk: &DiskCopy) -> Vec<(u64, FileName)> {
+    let mut segments: Vec<_> =
+        disk.disk.names().filter_map(|file| Some((SegmentId::parse(file)?.unique, file.clone()))).collect();
+    segments.sort_unstable();
+    segments
+}
+
+/// The number of sectors up to the last one that holds anything, and at least the header's.
+fn written_sectors(content: &[u8]) -> usize {
+    content.chunks_exact(SECTOR_BYTES).rposition(|sector| sector != [0; SECTOR_BYTES]).map_or(1, |last| last + 1)
 }
 
 /// The log must stay the same, unless the operator is told of a loss.

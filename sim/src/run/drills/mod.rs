@@ -6,11 +6,12 @@
 //!        +-> revive: the same state in a new cluster
 //! ```
 //!
-//! The nodes notice nothing of it, and it is no part of the trace. Not here: faults of running nodes ([`super::faults`]).
-//! Read next: `copy`, `repair`, `mishaps`, `revival`.
+//! Copies of running nodes' disks lose power, too (`outages`). The nodes notice nothing of it, and it is no part of the trace.
+//! Not here: faults of running nodes ([`super::faults`]). Read next: `copy`, `repair`, `mishaps`, `revival`, `outages`.
 
 mod copy;
 mod mishaps;
+mod outages;
 mod repair;
 mod revival;
 
@@ -22,10 +23,13 @@ use squall_raft::store::{Options, Recovered};
 use squall_raft::types::NodeId;
 
 use self::copy::DiskCopy;
+pub(super) use self::outages::Steps;
 use super::Run;
 use super::clients::subject::Subject;
 use crate::arena::Arena;
 use crate::entropy::v1::{between, mix};
+use crate::run::text::DiskOpText;
+use crate::scenario::Capability;
 use crate::world::Status;
 
 /// One of so many starts with an intact disk has a drill.
@@ -52,12 +56,40 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             self.judge.violation.get_or_insert_with(|| Violation::new(Property::Recoverability, found));
         }
     }
+
+    /// Perhaps holds drills with the disks on which operations have begun in this step.
+    #[cold]
+    pub(super) fn drill_outages(&mut self) {
+        for (node, op) in self.judge.disk_ops.as_mut().map(std::mem::take).unwrap_or_default() {
+            let key = mix(self.plan.seed, node, self.arena.events(), 1, 0);
+            // In an arena without single disk operations, the disk has moved on.
+            let is_known = !A::CANNOT.contains(&Capability::DiskOps) && self.judge.disks.has_never_failed(node);
+            if !is_known {
+                continue;
+            }
+            self.audit_frame(NodeId(node), &op);
+            if !self.steps.picks(node, &op, key) {
+                continue;
+            }
+            let options = Options { initialize: false, ..self.stores[&NodeId(node)] };
+            let judge = |disk: &_| outages::judge(DiskCopy::of(disk, options), &op, !self.plan.engine.database, key);
+            if let Some(Err(error)) = self.arena.with_disk(NodeId(node), judge) {
+                let found = format!("a drill with a copy of the disk of node {node} during `{}`: {error}", DiskOpText(&op));
+                self.judge.violation.get_or_insert_with(|| Violation::new(Property::Recoverability, found));
+            }
+        }
+    }
 }
 
 fn drill(crashed: &DiskCopy, key: u64) -> Result<(), String> {
     let Some(repaired) = repair::judge(crashed.clone())? else { return Ok(()) };
     if crashed.disk.is_intact() {
-        interrupt_starts(crashed.clone(), key).map_err(|error| format!("after starts that lost power, {error}"))?;
+        let mut disk = crashed.clone();
+        disk.disk.tear_unsynced(key);
+        interrupt_starts(disk.clone(), key).map_err(|error| format!("after starts that lost power, {error}"))?;
+        mishaps::rot_before_torn_write(&mut disk)?;
+        interrupt_starts(disk, key)
+            .map_err(|error| format!("after rot before a torn write, and starts that lost power, {error}"))?;
     }
     if repaired.plan.remedies.is_empty() {
         revival::judge(crashed.clone(), &repaired.recovered).map_err(|error| format!("in a revival, {error}"))?;
@@ -70,7 +102,6 @@ fn drill(crashed: &DiskCopy, key: u64) -> Result<(), String> {
 
 /// Starts that lose power while they write must leave the log as one whole start does.
 fn interrupt_starts(mut disk: DiskCopy, key: u64) -> Result<(), String> {
-    disk.disk.cut_power(key);
     let Ok(expected) = disk.clone().start() else { return Ok(()) };
     for number in 0..INTERRUPTIONS {
         disk.start_until(between(mix(key, number, 0, 1, 0), 1, 4), mix(key, number, 0, 2, 0));

@@ -97,6 +97,11 @@ impl Changes {
         None
     }
 
+    /// The members that a node acts by. Until they change, only their roles are known.
+    pub fn members(&self, node: u64) -> Option<&Configuration> {
+        self.nodes.get(super::position(node)).map(|known| &known.members)
+    }
+
     /// The members that a node's log names at an index, if the judge has seen them.
     pub fn members_at(&self, node: u64, index: u64) -> Option<&Configuration> {
         let named = &self.nodes.get(super::position(node))?.named;

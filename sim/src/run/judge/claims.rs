@@ -130,6 +130,9 @@ impl Judge {
             Request::LeaseQuery { .. } | Request::FollowerQuery { .. } => {
                 self.reads.took(node, client, handle, self.checker.last_committed())
             }
+            Request::Change(change) => {
+                self.changes.members(node).into_iter().for_each(|before| self.orders.took(at_ns, node, change, before));
+            }
             _ => self.operators.took(at_ns, node, request, self.checker.last_applied(node)),
         }
     }
@@ -143,6 +146,12 @@ impl Judge {
                 "answers a read, and no round has confirmed it since its arrival",
             ));
         }
+        let unordered = match reply {
+            Reply::Changed { index } => self.changes.members_at(node, index.0).and_then(|after| self.orders.done(node, after)),
+            Reply::NotChanged(why) => self.orders.refused(at.0, node, why),
+            _ => None,
+        };
+        self.found(unordered);
         if matches!(reply, Reply::SessionExpired) {
             self.sessions.ended();
         }

@@ -25,6 +25,8 @@ pub(in crate::run) struct Disks {
 /// The record of one disk.
 #[derive(Clone, Copy, Debug, Default)]
 struct Notes {
+    /// An operation of any boot went wrong.
+    has_failed: bool,
     /// An operation of this boot failed.
     failed: bool,
     /// An operation of this boot found no room.
@@ -98,9 +100,11 @@ impl Disks {
 
     /// Records an anomaly. The role is recorded now, because a leader steps down before it ends itself.
     pub fn touched(&mut self, node: u64, touch: DiskAnomaly, leads: bool, marks: &mut Marks) {
-        self.has_spoilt |= !matches!(touch, DiskAnomaly::OutOfOrder | DiskAnomaly::Spared);
+        let is_wrong = !matches!(touch, DiskAnomaly::OutOfOrder | DiskAnomaly::Spared);
+        self.has_spoilt |= is_wrong;
         let Some(notes) = self.of(node) else { return };
         notes.led |= leads;
+        notes.has_failed |= is_wrong;
         match touch {
             DiskAnomaly::Failed(_) => notes.failed = true,
             DiskAnomaly::NoRoom => notes.no_room = true,
@@ -174,6 +178,11 @@ impl Disks {
     /// Returns whether the media may ever have lacked promised data.
     pub fn was_damaged(&self, node: u64) -> bool {
         self.nodes.get(super::position(node)).is_some_and(|notes| notes.wrote_astray || notes.was_broken)
+    }
+
+    /// Returns whether the disk has carried out every operation as it was told, in any boot.
+    pub fn has_never_failed(&self, node: u64) -> bool {
+        self.nodes.get(super::position(node)).is_some_and(|notes| !notes.has_failed) && self.is_sound(node)
     }
 
     /// Returns whether any node may hold wrong data from any disk.

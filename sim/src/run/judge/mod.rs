@@ -14,6 +14,7 @@ mod elections;
 pub(in crate::run) mod marks;
 pub(in crate::run) mod obligations;
 mod operators;
+mod orders;
 mod pipelines;
 mod quorums;
 mod reads;
@@ -23,6 +24,8 @@ mod sessions;
 pub(in crate::run) mod shadow;
 mod shipments;
 mod stability;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 
@@ -55,6 +58,7 @@ use crate::run::judge::elections::Elections;
 use crate::run::judge::marks::{End, Marks};
 use crate::run::judge::obligations::Obligations;
 use crate::run::judge::operators::Operators;
+use crate::run::judge::orders::Orders;
 use crate::run::judge::pipelines::Pipelines;
 use crate::run::judge::quorums::Quorums;
 use crate::run::judge::reads::Reads;
@@ -99,6 +103,8 @@ pub struct Judge {
     pub(in crate::run) saved: Vec<(u64, LogId)>,
     /// Rare events since the last step, with their nodes and times.
     pub(in crate::run) to_audit: Vec<(u64, u64, Observation)>,
+    /// Changes of the disks that have begun since the last step, with their nodes. They are kept only for drills.
+    pub(in crate::run) disk_ops: Option<Vec<(u64, DiskOp)>>,
     /// Members of the first release, in an arena that has such.
     pub(in crate::run) releases: Releases,
     /// Damaged entries with which nodes have started.
@@ -107,6 +113,7 @@ pub struct Judge {
     checker: RaftChecker,
     taken: Option<Taken>,
     operators: Operators,
+    orders: Orders,
     pipelines: Pipelines,
     reads: Reads,
     commands: Commands,
@@ -147,10 +154,12 @@ impl Judge {
             has_regrouped: false,
             saved: Vec::new(),
             to_audit: Vec::new(),
+            disk_ops: plan.engine.disk_drills.then(Vec::new),
             watch,
             checker: if watch.disks { RaftChecker::new(&nodes) } else { RaftChecker::new(&nodes).without_disks() },
             taken: None,
             operators: Operators::new(plan),
+            orders: Orders::default(),
             pipelines: Pipelines::new(plan),
             reads: Reads::default(),
             commands: Commands::default(),
@@ -363,6 +372,7 @@ impl Judge {
         self.cluster.set_up(node, false);
         self.obligations.ended(node);
         self.operators.ended(node);
+        self.orders.ended(node);
         self.stability.ended(node);
         self.reads.ended(node);
         self.commands.ended(node);
@@ -491,6 +501,9 @@ impl Judge {
         self.found(early);
         if !is_read(what) {
             self.obligations.disk_began(node);
+            if let Some(ops) = &mut self.disk_ops {
+                ops.push((node, what.clone()));
+            }
         }
         if what.synced_file().is_some() {
             self.marks.sync_began(node, at_ns);
@@ -547,58 +560,4 @@ fn broken(property: Property, node: u64, what: &str) -> Option<Box<Violation>> {
 
 fn position(node: u64) -> usize {
     usize::try_from(node).unwrap_or(usize::MAX).wrapping_sub(1)
-}
-
-#[cfg(test)]
-mod tests {
-    use squall_raft::types::LogIndex;
-
-    use super::*;
-    use crate::disk::DiskAnomaly;
-    use crate::scenario::Scenario;
-
-    fn judge() -> Judge {
-        let scenario =
-            Scenario::parse("brief.ron", r#"Scenario(nodes: 3, safety: "2s", clients: [Kv()])"#).expect("a valid scenario");
-        Judge::new(&Plan::draw("brief", &scenario, 7), Watch { checks: true, ..Watch::default() })
-    }
-
-    #[test]
-    fn data_that_is_lost_without_a_fault_is_a_violation() {
-        let id = LogId::new(1, 5);
-        for found in [Observation::RotFound { id }, Observation::StateLost { last: id }] {
-            let mut judge = judge();
-            judge.disks.touched(1, DiskAnomaly::WroteAstray, false, &mut judge.marks);
-            judge.observed(8, 1, 1, &found);
-            assert_eq!(judge.violation(), None, "a write went astray on this disk");
-            judge.observed(9, 2, 2, &found);
-            assert_eq!(judge.violation().map(|violation| violation.property), Some(Property::Recoverability));
-        }
-    }
-
-    #[test]
-    fn a_leader_steps_down_before_a_disk_error_halts_it() {
-        let mut judge = judge();
-        judge.cluster.came_up(1, 4);
-        judge.disks.touched(1, DiskAnomaly::NoRoom, false, &mut judge.marks);
-        judge.halts(1);
-        assert_eq!(judge.violation(), None);
-        judge.cluster.set_role(1, RoleKind::Leader);
-        judge.halts(1);
-        assert_eq!(judge.violation().map(|violation| violation.property), Some(Property::Liveness));
-    }
-
-    /// Otherwise a leader would be blamed for a removal that was taken back.
-    #[test]
-    fn members_are_looked_at_again_after_a_truncation_or_a_snapshot() {
-        let mut judge = judge();
-        let cut = Observation::Truncated { last: LogIndex(0), from: LogIndex(0) };
-        judge.observed(1, 1, 2, &cut);
-        assert!(judge.regrouped.is_empty(), "they never changed");
-        judge.observed(2, 2, 1, &Observation::MembersChanged { index: LogIndex(5), is_joint: false });
-        judge.regrouped.clear();
-        judge.observed(3, 3, 2, &cut);
-        judge.observed(4, 4, 3, &Observation::LogReplaced { last: LogId::new(1, 9), hash: 0 });
-        assert_eq!(judge.regrouped, [2, 3]);
-    }
 }

@@ -3,6 +3,7 @@
 //! | step | a quorum of the node's members has |
 //! | --- | --- |
 //! | a node becomes leader | voted for it in this term |
+//! | a leader commits an entry | acknowledged it |
 //! | a leader sends a heartbeat, with check-quorum on | been heard within the longest election timeout |
 //! | a leader removes voters | been heard within the longest election timeout |
 //! | a leader serves reads | answered their round |
@@ -211,6 +212,13 @@ impl Quorums {
     pub fn observed(&mut self, at_ns: u64, node: u64, observation: &Observation) -> Option<Box<Violation>> {
         let count = self.nodes.get_mut(position(node))?;
         match *observation {
+            Observation::Committed { index, .. } if count.leads && count.lacks_quorum(node, |peer| peer.matched >= index.0) => {
+                return broken(
+                    Property::AcknowledgedDurable,
+                    node,
+                    &format!("commits index {index}, and no quorum has acknowledged it"),
+                );
+            }
             Observation::Committed { index, .. } => (count.committed, count.has_committed) = (index.0, true),
             Observation::MembersChanged { .. } => {
                 self.has_regrouped = true;
@@ -276,7 +284,11 @@ mod tests {
         assert!(quorums.observed(0, 1, &leads).is_none());
 
         let index = LogIndex(1);
-        quorums.observed(0, 1, &Observation::Committed { term: TERM, index });
+        for from in [2, 5, 3] {
+            assert!(quorums.observed(0, 1, &Observation::Committed { term: TERM, index }).is_some());
+            quorums.took(0, 1, from, &message(0, Body::Appended { matched: index }));
+        }
+        assert!(quorums.observed(0, 1, &Observation::Committed { term: TERM, index }).is_none());
         quorums.sent(500 * MS, 1, &message(1, HEARTBEAT));
         let allowed = |mut quorums: Quorums, at_ms: u64| {
             let served = quorums.observed(at_ms * MS, 1, &Observation::ReadsServed { round: 1, index });

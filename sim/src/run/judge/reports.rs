@@ -229,13 +229,14 @@ impl Judge {
 /// True for an event whose code seldom runs, and changes much.
 const fn is_rare(observation: &Observation) -> bool {
     use Observation::{
-        LogReplaced, MembersChanged, Mended, Recovered, RoleChanged, RotFound, SnapshotDropped, SnapshotTaken, Truncated,
+        LogReplaced, MembersChanged, Mended, Purged, Recovered, RoleChanged, RotFound, SnapshotDropped, SnapshotTaken, Truncated,
     };
     matches!(
         observation,
         LogReplaced { .. }
             | MembersChanged { .. }
             | Mended { .. }
+            | Purged { .. }
             | Recovered { .. }
             | RoleChanged { .. }
             | RotFound { .. }

@@ -147,6 +147,19 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             change =
                 change.at(named, name(usize::try_from(named.0 - 1).unwrap_or_default(), mix(key, leader.0, 3, 0, 0) % 1_000));
         }
-        change
+        if self.plan.engine.careless_operators { self.spoil(change, leader, named, mix(key, leader.0, 4, 0, 0)) } else { change }
+    }
+
+    /// Gives a change a condition that may be outdated, or a mistake that the leader must refuse.
+    fn spoil(&self, change: Change, leader: NodeId, node: NodeId, draw: u64) -> Change {
+        match draw % 16 {
+            0 => change.learner(node).without(node),
+            1 => change.at(node, "no port"),
+            2 => change.renewed(leader),
+            // A member stays of its kind.
+            3 if self.is_witness(node) && self.members_of(leader).contains(node) => change.learner(node),
+            3..10 => change.only_if(self.members_of(node)),
+            _ => change.only_if(self.members_of(leader)),
+        }
     }
 }
