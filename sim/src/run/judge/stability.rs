@@ -59,6 +59,8 @@ struct Known {
     candidate: Option<u64>,
     /// The members, if they have ever changed.
     members: Option<Configuration>,
+    /// True if they have changed again. Some arenas show the new ones only after a long step.
+    are_outdated: bool,
     /// The index of the entry that names them.
     since: u64,
     /// The time from which this leader knows that it has no vote any more.
@@ -86,7 +88,7 @@ impl Stability {
     /// Notes that the node acts by other members. It may have been alone until now, so its silence has begun anew.
     pub fn know_members(&mut self, node: u64, members: &Configuration) {
         if let Some(known) = self.of(node) {
-            (known.members, known.beat_ns) = (Some(members.clone()), None);
+            (known.members, known.are_outdated, known.beat_ns) = (Some(members.clone()), false, None);
         }
     }
 
@@ -163,7 +165,7 @@ impl Stability {
                 known.removed_ns = known.removed_ns.or_else(|| is_removed.then_some(at_ns));
             }
             Observation::MembersChanged { index, .. } => {
-                (known.since, known.removed_ns) = (index.0, None);
+                (known.since, known.are_outdated, known.removed_ns) = (index.0, true, None);
                 // The rounds stay, because a repeated answer proves nothing after a change either.
                 known.beat_ns = None;
                 known.answered.iter_mut().for_each(|(_, at_ns)| *at_ns = 0);
@@ -224,7 +226,7 @@ impl Stability {
 impl Known {
     /// The number of other nodes that have answered this leader within a span, if they are a quorum.
     fn quorum_heard(&self, at_ns: u64, node: u64, span_ns: u64) -> Option<usize> {
-        self.leads?;
+        self.leads.filter(|_| !self.are_outdated)?;
         let others = self.answered.iter().zip(1..).filter(|(_, of)| *of != node);
         // The time 0 stands for one that was forgotten.
         let heard: Vec<NodeId> =
@@ -334,6 +336,13 @@ mod tests {
         assert!(stability.clone().observed(470 * MS, 1, &lost).is_none(), "a repeated answer proves nothing");
         let mut changed = stability.clone();
         changed.observed(460 * MS, 1, &Observation::MembersChanged { index: LogIndex(9), is_joint: false });
+        let mut unseen = changed.clone();
+        let three = Configuration::of_voters([1, 2, 3].map(NodeId)).expect("three voters");
+        [2, 3].into_iter().for_each(|from| unseen.took(460 * MS, 1, 4, from, &acknowledged(8)));
+        assert!(unseen.observed(470 * MS, 1, &lost).is_none(), "the new members may need others");
+        unseen.know_members(1, &three);
+        assert!(unseen.observed(470 * MS, 1, &lost).is_some());
+        changed.know_members(1, &three);
         changed.took(460 * MS, 1, 4, 2, &acknowledged(7));
         changed.took(460 * MS, 1, 4, 3, &acknowledged(6));
         assert!(changed.observed(470 * MS, 1, &lost).is_none(), "also not after a change of the members");
