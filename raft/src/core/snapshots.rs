@@ -321,9 +321,10 @@ impl Core {
                     out.push(Effect::ReadPart { to, last, offset });
                 }
             }
-            Some(_) => {}
             // The snapshot was damaged or removed. The newest one takes its place.
-            None => progress.feed_snapshot(newest),
+            None if progress.snapshot().is_some() => progress.feed_snapshot(newest),
+            // The follower has moved on during the read.
+            Some(_) | None => {}
         }
     }
 }
