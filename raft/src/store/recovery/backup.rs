@@ -27,6 +27,8 @@ pub(super) struct Backup {
     pub(super) frame: Bytes,
     /// Offset in the segment up to which zeros follow the frame.
     pub(super) zeros_to: u64,
+    /// True if the frame was read with a damaged payload.
+    pub(super) is_damaged: bool,
     /// The boot that made it.
     boot: BootNumber,
     chain: u32,
@@ -47,7 +49,8 @@ pub(super) enum Says {
 impl Backup {
     /// A backup of the frame at a position. The id is that of no segment, and gives the file its name.
     pub(super) fn new(id: SegmentId, at: &Cursor, frame: Bytes, zeros_to: u64) -> Self {
-        Self { file: id.unfinished_name(), frame, zeros_to, boot: id.boot(), chain: at.chain, sequence: at.sequence }
+        let Cursor { chain, sequence, .. } = *at;
+        Self { file: id.unfinished_name(), frame, zeros_to, is_damaged: false, boot: id.boot(), chain, sequence }
     }
 
     /// The operations that make its content durable. Its name needs a sync of the folder.
@@ -76,12 +79,14 @@ impl Backup {
         let FileHeader { chain, sequence, file_bytes: zeros_to, segment, .. } = header;
         // Frames of another segment have another seed.
         let at = Cursor { chain, sequence, ..Cursor::first(newest) };
-        match Reader::at(at).check(frame) {
+        let step = Reader::at(at).check(frame);
+        let is_damaged = matches!(step, Step::Damaged(_));
+        match step {
             Step::Incomplete { needed } => Says::Needs(SECTOR.saturating_add(needed)),
             Step::Complete(Frame { len, .. }) | Step::Damaged(Frame { len, written: true, .. }) => {
                 let end = SECTOR_BYTES + usize::try_from(len).expect("it lies in memory");
                 let frame = bytes.slice(SECTOR_BYTES..end);
-                Says::Holds(Self { file: file.clone(), frame, zeros_to, boot: segment.boot(), chain, sequence })
+                Says::Holds(Self { file: file.clone(), frame, zeros_to, is_damaged, boot: segment.boot(), chain, sequence })
             }
             Step::Damaged(_) | Step::Invalid(_) => Says::Nothing,
         }

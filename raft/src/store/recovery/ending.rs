@@ -129,7 +129,9 @@ impl Recovery {
     /// Replays the frame that a recovery was writing again when the power failed. Returns whether there is one.
     pub(super) fn take_backup(&mut self) -> Result<bool, StoreError> {
         let here = self.reader.cursor();
-        let Some(backup) = self.backups.iter().find(|backup| backup.is_of(&here)) else { return Ok(false) };
+        // A power loss may bring back an older backup of the same frame, which has rotted since.
+        let fitting = self.backups.iter().filter(|backup| backup.is_of(&here));
+        let Some(backup) = fitting.min_by_key(|backup| backup.is_damaged) else { return Ok(false) };
         let bytes = backup.frame.clone();
         match self.read_frame(&bytes) {
             Step::Complete(frame) => self.replay(frame)?,

@@ -368,6 +368,28 @@ fn what_was_being_erased_was_never_synced() {
     }
 }
 
+/// The removal of a backup is not synced, so a power loss may leave two backups of one frame.
+#[test]
+fn an_intact_backup_wins_over_a_rotten_one() {
+    let (log, frames) = sample();
+    let [older, newer] = [2, 3].map(|number| {
+        let mut backup = None;
+        let mut disk = Disk::holding([(&SEGMENT.file_name(), log.clone())]);
+        boot(&mut disk, number, |disk| backup = backup.take().or(backup_on(disk))).expect("an intact log");
+        backup.expect("the last frame is saved before it is written again")
+    });
+    let mut overwritten = log;
+    overwritten[small(frames[3].offset)..].fill(0);
+    for rotten in 0..2 {
+        let mut backups = [older.clone(), newer.clone()];
+        backups[rotten].1[SECTOR_BYTES + 400] ^= 1;
+        let [(first, one), (second, other)] = backups;
+        let mut disk = Disk::holding([(&SEGMENT.file_name(), overwritten.clone()), (&first, one), (&second, other)]);
+        let recovered = boot(&mut disk, 4, |_| {}).expect("a backup has the last frame");
+        assert_eq!((recovered.log.last(), damaged(&recovered)), (LogId::new(2, 6), vec![]));
+    }
+}
+
 /// The file that a recovery makes beside the log, once it is written.
 fn backup_on(disk: &Disk) -> Option<(FileName, Vec<u8>)> {
     disk.contents().into_iter().find(|(name, content)| SegmentId::parse_unfinished(name).is_some() && !content.is_empty())
