@@ -12,8 +12,8 @@
 //! ```
 //!
 //! Each step waits until the one before is committed, and the first one until the leader has committed an entry of its own
-//! term. A leader that finds both sets of voters in force leaves them, whoever began the change. A leader that is no voter
-//! any more finishes the change and steps down.
+//! term. A step also waits for silent voters that it needs. A leader that finds both sets of voters in force leaves them,
+//! whoever began the change. A leader that is no voter any more finishes the change and steps down.
 //!
 //! A removed member gets the log up to the entry that removes it, unless it is silent. It campaigns until it knows that this entry
 //! is committed, because the others may need it until then: nobody else may have the entry. Its own vote does not count. A leader
@@ -188,7 +188,7 @@ impl Core {
             Err(why) => out.push(Effect::ChangeRefused { ticket, why }),
             Ok(to) => {
                 let Role::Leader(leader) = &mut self.role else { return };
-                // A change that still waits for new voters has done no harm, and gives way.
+                // A change that still waits for voters has done no harm, and gives way.
                 if let Some(Plan { ticket, .. }) = leader.plan.replace(Plan { ticket, to }) {
                     out.push(Effect::ChangeRefused { ticket, why: ChangeError::Replaced });
                 }
@@ -210,11 +210,7 @@ impl Core {
         if self.members.since > self.commit || is_busy || !self.has_committed(leader) {
             return Err(ChangeError::UnderWay);
         }
-        let span_ns = self.config.timing.election_timeout_max_ns;
-        let is_silent = |node: &&NodeId| {
-            let progress = leader.progress(**node);
-            progress.is_some_and(|progress| !progress.heard_at.is_within_ns(span_ns, now))
-        };
+        let is_silent = |node: &&NodeId| self.is_silent(now, leader, **node);
         let silent: Vec<NodeId> = to.voters().iter().filter(is_silent).copied().collect();
         if to.voters().len() - silent.len() < quorum::majority(to.voters().len()) {
             return Err(ChangeError::Silent(silent));
@@ -234,6 +230,12 @@ impl Core {
             }
         }
         Ok(to)
+    }
+
+    /// Returns whether a follower has not answered for an election timeout.
+    fn is_silent(&self, now: LocalTime, leader: &Leader, node: NodeId) -> bool {
+        let span_ns = self.config.timing.election_timeout_max_ns;
+        leader.progress(node).is_some_and(|progress| !progress.heard_at.is_within_ns(span_ns, now))
     }
 
     /// The absent voters, if a step of a change cannot be committed without them. New voters get their vote only when they answer.
@@ -279,6 +281,7 @@ impl Core {
             members.contains(*node) || progress.matched < since && progress.heard_at.is_within_ns(span_ns, now)
         };
         leader.followers.retain(stays);
+        let Role::Leader(leader) = &self.role else { return };
         let has_left = leader.followers.iter().all(|(node, _)| members.contains(*node));
         let next = match &leader.plan {
             _ if members.is_joint() => Some(members.without_outgoing()),
@@ -286,7 +289,9 @@ impl Core {
                 let next = members.step_towards(to);
                 let has_caught_up = |node: &NodeId| leader.progress(*node).is_some_and(|progress| progress.matched >= commit);
                 let mut promoted = next.voters().iter().filter(|node| **node != self.config.me.node && !members.is_voter(**node));
-                if !promoted.all(has_caught_up) {
+                // A voter may have fallen silent since the change began. A step that needs it would stop the cluster.
+                let is_blocked = self.blocked_by(&next, |node| self.is_silent(now, leader, **node)).is_some();
+                if is_blocked || !promoted.all(has_caught_up) {
                     return;
                 }
                 #[cfg(feature = "mutants")]
