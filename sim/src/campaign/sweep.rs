@@ -21,7 +21,7 @@ use crate::run::settings::SettingsError;
 use crate::run::subject::{KvSubject, Subject};
 use crate::scenario::Scenario;
 
-/// The most searches for missing marks, of [`RUNS_FOR_MARKS`] runs each.
+/// The most searches for missing marks and cores, of [`RUNS_FOR_MARKS`] runs each.
 const SEARCHES_MAX: u64 = 4;
 
 /// A scenario with its name.
@@ -189,8 +189,8 @@ impl Sweep<'_> {
         refused.into_inner().unwrap_or_else(PoisonError::into_inner).map_or(Ok(()), Err)
     }
 
-    /// Runs further seeds of each scenario that had enough runs and still misses a mark, until none is missing or four
-    /// searches have ended. A mark of every fifth run is missed by one campaign of 20 runs in 87.
+    /// Runs further seeds of each scenario that looks vacuous after enough runs, until none does or four searches have ended.
+    /// A mark of every fifth run is missed by one campaign of 20 runs in 87. Runs without a core pile up by chance, too.
     ///
     /// # Errors
     /// If the engine rejects a scenario's settings. The error names the scenario.
@@ -201,7 +201,7 @@ impl Sweep<'_> {
         listener: &dyn Listener,
     ) -> Result<(), (String, SettingsError)> {
         for search in 0..SEARCHES_MAX {
-            let missing = lock(&sums.0).missing(self);
+            let vacuous = lock(&sums.0).vacuous(self);
             let first = |scenario| {
                 let seeds = self.jobs.iter().filter(|job| job.scenario == scenario).map(|job| job.seed);
                 seeds.max().unwrap_or(0).wrapping_add(1 + search * RUNS_FOR_MARKS)
@@ -209,7 +209,7 @@ impl Sweep<'_> {
             let runs = |scenario| {
                 (0..RUNS_FOR_MARKS).map(move |i| Job { scenario, seed: first(scenario).wrapping_add(i), twice: false })
             };
-            let jobs: Vec<Job> = missing.into_iter().flat_map(runs).collect();
+            let jobs: Vec<Job> = vacuous.into_iter().flat_map(runs).collect();
             if jobs.is_empty() || self.stop.load(Ordering::Relaxed) {
                 break;
             }
@@ -309,12 +309,12 @@ impl Parts {
         self.asked - jobs
     }
 
-    /// The scenarios that miss a mark after enough runs.
-    fn missing(&self, sweep: &Sweep<'_>) -> Vec<usize> {
+    /// The scenarios that miss a mark, or too often a core, after enough runs.
+    fn vacuous(&self, sweep: &Sweep<'_>) -> Vec<usize> {
         let misses = |(named, tally): (&Named, &Tally)| {
             let mut tally = tally.clone();
             tally.close(&named.scenario, sweep.how.arena);
-            tally.runs >= RUNS_FOR_MARKS && !tally.missing(&named.scenario).is_empty()
+            tally.proves_little(&named.scenario)
         };
         let tallies = sweep.scenarios.iter().zip(&self.tallies).enumerate();
         tallies.filter_map(|(scenario, tally)| misses(tally).then_some(scenario)).collect()

@@ -173,9 +173,14 @@ impl Tally {
         let cannot: Vec<Capability> = arena.cannot().iter().chain(asked.difference(&possible)).copied().collect();
         let out_of_reach = |mark: &Mark| is_out_of_reach(*mark, &asked, &cannot);
         self.excused = scenario.sometimes.iter().copied().filter(out_of_reach).collect();
-        if self.runs >= RUNS_FOR_MARKS && (!self.missing(scenario).is_empty() || self.is_rarely_available()) {
+        if self.proves_little(scenario) {
             self.verdict = Some(self.verdict.unwrap_or(Verdict::Vacuous).min(Verdict::Vacuous));
         }
+    }
+
+    /// True if enough runs have missed a listed mark, or too many of them a core.
+    pub(super) fn proves_little(&self, scenario: &Scenario) -> bool {
+        self.runs >= RUNS_FOR_MARKS && (!self.missing(scenario).is_empty() || self.is_rarely_available())
     }
 
     /// True if more than a tenth of the runs had no core, so that the scenario proves little.

@@ -173,7 +173,7 @@ impl Campaign {
 impl Listener for Campaign {
     fn more(&self, runs: usize) {
         self.progress.bar.inc_length(runs as u64);
-        self.progress.say(&format!("{runs} more runs, because a mark is still missing"));
+        self.progress.say(&format!("{runs} more runs, because a scenario looks vacuous so far"));
     }
 
     fn began(&self, job: &Job) {

@@ -4,6 +4,7 @@
 
 #![cfg(not(feature = "unordered"))] // With planted nondeterminism, every verdict is `Nondeterminism`.
 
+use std::ops::Range;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
@@ -33,7 +34,7 @@ fn brief(name: &str, more: &str) -> Named {
     Named { name: name.to_owned(), scenario: Scenario::parse(name, &text).expect("a valid scenario") }
 }
 
-fn sweep<S: Subject + Sync>(subject: &S, scenarios: &[Named], seeds: std::ops::Range<u64>, how: How) -> Report {
+fn sweep<S: Subject + Sync>(subject: &S, scenarios: &[Named], seeds: Range<u64>, how: How) -> Report {
     let jobs: Vec<Job> =
         seeds.flat_map(|seed| (0..scenarios.len()).map(move |scenario| Job { scenario, seed, twice: false })).collect();
     let stop = AtomicBool::new(false);
@@ -260,6 +261,23 @@ fn a_rare_mark_is_searched_for_before_it_counts_as_missing() {
     assert_eq!(report.tallies.iter().map(ended).collect::<Vec<_>>(), expected);
     let searches = searched.0.into_inner().expect("no panic");
     assert_eq!((searches, report.interrupted), (vec![40, 20, 20, 20], false));
+}
+
+#[test]
+fn runs_without_a_core_that_pile_up_by_chance_are_not_vacuous() {
+    let dies = r#"faults: [(when: At("100ms"), permanent: true, chance_ppm: 30_000, what: Kill(All))]"#;
+    let scenarios = [brief("rare", dies)];
+    let dead =
+        |seeds: Range<u64>| seeds.filter(|seed| !Plan::draw("rare", &scenarios[0].scenario, *seed).faults.is_empty()).count();
+    let is_unlucky = |base: &u64| dead(*base..base + RUNS_FOR_MARKS) == 3 && dead(*base..base + 2 * RUNS_FOR_MARKS) == 3;
+    let base = (0..).find(is_unlucky).expect("some seeds");
+    let jobs: Vec<Job> = (base..base + RUNS_FOR_MARKS).map(|seed| Job { scenario: 0, seed, twice: false }).collect();
+    let (sums, stop) = (Sums::new(&scenarios), AtomicBool::new(false));
+    let sweep = Sweep { scenarios: &scenarios, jobs: &jobs, workers: 2, how: How::default(), stop: &stop };
+    sweep.run_into(&sums, &KvSubject, &()).expect("valid settings");
+    sweep.search_marks(&sums, &KvSubject, &()).expect("valid settings");
+    let report = sums.take(&sweep);
+    assert_eq!((report.tallies[0].runs, report.tallies[0].unavailable, report.verdict().code()), (40, 3, 0));
 }
 
 /// The numbers of runs that were added.

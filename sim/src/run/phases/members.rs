@@ -20,6 +20,9 @@ use crate::world::{ClientId, Observer, RequestHandle};
 /// More than the first record of a snapshot takes.
 const HEADER_BYTES: usize = 4 << 10;
 
+/// A careless operator orders one of so many changes without a look at the disks.
+const CARELESS_ONE_IN: u64 = 8;
+
 impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     /// All configurations that are effective or uncommitted on any node, each once.
     pub(in crate::run) fn configurations(&self) -> Vec<Configuration> {
@@ -86,6 +89,10 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     pub(in crate::run) fn change_members(&mut self, nodes: &[u64], key: u64, observer: &mut dyn Observer<Node<S::Machine>>) {
         for leader in self.leaders() {
             let change = self.draw_change(leader, nodes, key);
+            let is_careless = self.plan.engine.careless_operators && mix(key, leader.0, 5, 0, 0).is_multiple_of(CARELESS_ONE_IN);
+            if self.relies_on_damage(leader, &change) && !is_careless {
+                continue;
+            }
             let both = &mut Both::of(&mut self.judge, observer);
             self.arena.request(ClientId(0), RequestHandle(0), leader, Request::Change(change), both);
         }
@@ -125,6 +132,15 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             self.arena.with_process(*node, of).unwrap_or(false)
         };
         self.arena.node_ids().filter(leads).collect()
+    }
+
+    /// True if a change leaves no quorum of intact disks. No progress could be demanded after it.
+    fn relies_on_damage(&self, leader: NodeId, change: &Change) -> bool {
+        let has_no_quorum = |next: Configuration| {
+            let damaged = next.voters().iter().filter(|voter| self.is_damaged(**voter)).count();
+            damaged * 2 >= next.voters().len()
+        };
+        change.apply_to(&self.members_of(leader)).is_ok_and(has_no_quorum)
     }
 
     fn draw_change(&self, leader: NodeId, nodes: &[u64], key: u64) -> Change {
