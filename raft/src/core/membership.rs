@@ -133,6 +133,11 @@ impl Members {
         self.current.is_voter(node) || later.any(|((_, members), _)| members.is_voter(node))
     }
 
+    /// Returns whether a configuration is kept that no entry behind `head` needs.
+    pub(super) fn keeps_purged(&self, head: LogIndex) -> bool {
+        !self.before.is_empty() && self.before.get(1).map_or(self.since, |(since, _)| *since) <= head
+    }
+
     /// Forgets the configurations that no entry behind `through` needs.
     pub(super) fn purge(&mut self, through: LogIndex) {
         let later = self.before.iter().skip(1).map(|(since, _)| *since).chain(once(self.since));

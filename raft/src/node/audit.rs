@@ -39,6 +39,7 @@ impl<S: StateMachine> Node<S> {
     pub fn audit(&self) -> Result<(), String> {
         let Some(running) = self.running() else { return Ok(()) };
         running.core.audit()?;
+        self.store.audit()?;
         let (core, applied) = (&running.core, running.seat.applied());
         let order = [
             ("the purged head", core.log().head().index),
@@ -54,6 +55,7 @@ impl<S: StateMachine> Node<S> {
         }
         ensure!(core.lacks().is_none_or(|id| id.index > applied), "found a node that asks for an entry that it has applied");
         running.snapshots.audit(&self.config, applied)?;
+        running.snapshots.audit_operations()?;
         // Beside those that are retained, one may wait for the next, and each follower may be getting an old one.
         let retained = self.config.raft.snapshots.retained as usize;
         let kept = running.snapshots.kept_up_to(running.settled());

@@ -555,6 +555,19 @@ impl<S: StateMachine> Snapshots<S> {
         Ok(())
     }
 
+    /// Checks that each operation that is due has begun, and no more than are allowed.
+    pub fn audit_operations(&self) -> Result<(), String> {
+        let is_due = self.draft.as_ref().is_some_and(|draft| !matches!(draft.step, Step::Write));
+        ensure!(self.is_writing() || !is_due, "found a snapshot whose next step has not begun");
+        ensure!(self.reading.is_some() != self.wanted.is_empty(), "found a part that is wanted or being read, and not both");
+        ensure!(
+            self.pieces.len() <= PIECES_MAX,
+            "found {} writes of a snapshot, expected at most {PIECES_MAX}",
+            self.pieces.len()
+        );
+        Ok(())
+    }
+
     /// Removes old snapshots, except those that are being sent. The newest `count` stay. Only those up to `settled` are
     /// counted, because the log that a crash leaves may not fit the others.
     pub fn retain(&mut self, count: usize, settled: LogIndex, is_being_sent: impl Fn(LogId) -> bool) {

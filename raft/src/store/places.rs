@@ -103,6 +103,11 @@ impl Places {
         self.segments.drain(..count.saturating_sub(1));
     }
 
+    /// The number of segments with places.
+    pub(super) fn segments(&self) -> usize {
+        self.segments.len()
+    }
+
     /// The frames of an entry and of those behind it, as one piece of a file with at most `bytes_max` bytes. The first
     /// frame is always included. Empty if the entry was not written or was purged.
     #[must_use]

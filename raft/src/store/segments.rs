@@ -75,6 +75,11 @@ impl Segments {
         self.closed.iter().take_while(|closed| closed.is_purged(through)).count()
     }
 
+    /// The number of segments that are kept because they name the newest snapshot.
+    pub(super) fn publications(&self, through: LogIndex) -> usize {
+        self.closed.iter().filter(|closed| closed.published >= Some(through)).count()
+    }
+
     /// Takes out the segments that hold only purged entries. They must be removed in this order.
     pub fn take_purged(&mut self, through: LogIndex) -> impl Iterator<Item = FileName> + '_ {
         let count = self.purged(through);

@@ -144,6 +144,11 @@ impl Log {
         self.cursor.offset
     }
 
+    /// The last purged index and the last index, after all written frames.
+    pub(super) const fn written_entries(&self) -> (LogIndex, LogIndex) {
+        (self.written.purged.index, self.written.last)
+    }
+
     pub(super) fn purged_segments(&self) -> usize {
         self.closed.purged(self.written.purged.index)
     }

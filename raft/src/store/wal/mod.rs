@@ -16,6 +16,7 @@
 //!
 //! Not here: the choice of the next write (`log`), the bytes ([`super::format`]), the boot ([`super::recovery`]).
 
+mod audit;
 mod log;
 
 mod zeroing;
