@@ -14,8 +14,9 @@ use squall_raft::store::revival::read_snapshot;
 use squall_raft::store::snapshot::{SnapshotFault, file_name};
 use squall_raft::types::{LogId, LogIndex, NodeId};
 
-use super::Run;
 use super::clients::subject::Subject;
+use super::drills::forgeries;
+use super::{Run, settings};
 use crate::arena::Arena;
 use crate::disk::{Disk, Stamp};
 
@@ -24,6 +25,9 @@ const EVENTS_MIN: u64 = 256;
 
 /// Further events for each entry in the log, so that audits take the same share of a run with a long log.
 const EVENTS_PER_ENTRY: u64 = 8;
+
+/// One of so many turns has a drill with forged messages. The number is odd, so that leaders and others get theirs.
+const TURNS_PER_DRILL: u64 = 11;
 
 /// The next turn.
 #[derive(Clone, Copy, Debug, Default)]
@@ -47,7 +51,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             }
         }
         if self.arena.events() >= self.audit_turn.due {
-            nodes.push(self.take_audit_turn());
+            let node = self.take_audit_turn();
+            nodes.push(node);
+            self.drill_forgeries(NodeId(node));
         }
         nodes.dedup();
         for node in nodes.into_iter().map(NodeId) {
@@ -58,6 +64,17 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             if let Some(Err(error)) = self.arena.with_process(node, audit) {
                 self.found_in(node, &error);
             }
+        }
+    }
+
+    /// Perhaps lets a copy of the core whose turn it is hear forged messages.
+    fn drill_forgeries(&mut self, node: NodeId) {
+        let Some(now) = self.arena.local_now(node).filter(|_| self.audit_turn.number.is_multiple_of(TURNS_PER_DRILL)) else {
+            return;
+        };
+        let drill = |process: &Node<S::Machine>| forgeries::judge(process.core()?, settings::cluster(&self.plan), now).err();
+        if let Some(error) = self.arena.with_process(node, drill).flatten() {
+            self.judge.violation.get_or_insert_with(|| Violation::new(Property::ElectionSafety, format!("node {node}: {error}")));
         }
     }
 

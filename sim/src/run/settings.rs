@@ -40,6 +40,11 @@ pub fn replicas(plan: &Plan) -> u64 {
     plan.nodes - plan.engine.witnesses.min(plan.nodes / 2)
 }
 
+/// The name of the cluster.
+pub(crate) const fn cluster(plan: &Plan) -> ClusterId {
+    ClusterId(plan.seed)
+}
+
 /// The members with which the cluster starts.
 ///
 /// # Errors
@@ -56,7 +61,7 @@ pub fn members(plan: &Plan) -> Result<Configuration, ConfigurationError> {
 /// If they break a relation that the engine demands.
 pub fn engine(plan: &Plan, node: u64) -> Result<Config, SettingsError> {
     let members = members(plan)?;
-    let mut config = Config::new(ClusterId(plan.seed), NodeId(node), members);
+    let mut config = Config::new(cluster(plan), NodeId(node), members);
     plan.engine.set(&mut config);
     let place = usize::try_from(node).unwrap_or_default().wrapping_sub(1);
     let priority = plan.priorities.get(place).and_then(|priority| u8::try_from(*priority).ok());

@@ -6,10 +6,12 @@
 //!        +-> revive: the same state in a new cluster
 //! ```
 //!
-//! Copies of running nodes' disks lose power, too (`outages`). The nodes notice nothing of it, and it is no part of the trace.
+//! Copies of running nodes' disks lose power, too (`outages`). In every run, copies of their cores hear `forgeries`.
+//! The nodes notice nothing of it, and it is no part of the trace.
 //! Not here: faults of running nodes ([`super::faults`]). Read next: `copy`, `repair`, `mishaps`, `revival`, `outages`.
 
 mod copy;
+pub(super) mod forgeries;
 mod mishaps;
 mod outages;
 mod repair;
