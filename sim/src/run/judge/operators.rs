@@ -1,9 +1,9 @@
 //! The orders of operators that nodes have taken, and what is due to their answers.
 //!
 //! A snapshot covers everything that its node had applied when it was asked for. A handover ends within the time that it was given,
-//! and never at a witness. Orders cannot be told apart, so each answer counts for the order that it fits best. The checks read
-//! events, so they find nothing in an arena that does not report requests. Not here: orders that are never answered
-//! ([`super::obligations`]).
+//! and never at a witness. The leader's log stands still meanwhile. Orders cannot be told apart, so each answer counts for the
+//! order that it fits best. The checks read events, so they find nothing in an arena that does not report requests.
+//! Not here: orders that are never answered ([`super::obligations`]).
 
 use std::collections::BTreeMap;
 
@@ -21,6 +21,8 @@ pub(super) struct Operators {
     snapshots: Vec<(u64, u64)>,
     /// Nodes, and the end of the time in which each was to hand over.
     handovers: Vec<(u64, u64)>,
+    /// Nodes that have been handing over since a time, in their present role.
+    handing_over: BTreeMap<u64, u64>,
     /// For each node, the last time at which it may send an operator to another leader.
     refuses_until_ns: BTreeMap<u64, u64>,
     /// The time that a leader needs to notice such an end.
@@ -35,6 +37,7 @@ impl Operators {
         Self {
             snapshots: Vec::new(),
             handovers: Vec::new(),
+            handing_over: BTreeMap::new(),
             refuses_until_ns: BTreeMap::new(),
             patience_ns,
             replicas: settings::replicas(plan),
@@ -53,6 +56,7 @@ impl Operators {
             // A clock may be a fifth too slow.
             Request::HandOver { within_ns, .. } => {
                 self.handovers.push((node, at_ns.saturating_add(within_ns + within_ns / 4 + self.patience_ns)));
+                self.handing_over.insert(node, at_ns);
             }
             _ => {}
         }
@@ -106,7 +110,19 @@ impl Operators {
         None
     }
 
+    /// Returns whether a node must not add to its log, if it leads. The member that takes over needs all entries.
+    #[inline]
+    pub fn is_handing_over(&self, at_ns: u64, node: u64) -> bool {
+        !self.handing_over.is_empty() && self.handing_over.get(&node).is_some_and(|since_ns| *since_ns < at_ns)
+    }
+
+    /// Notes that a node has another role.
+    pub fn changed_role(&mut self, node: u64) {
+        self.handing_over.remove(&node);
+    }
+
     fn forget_handover(&mut self, node: u64) {
+        self.handing_over.remove(&node);
         let first =
             self.handovers.iter().enumerate().filter(|(_, (of, _))| *of == node).min_by_key(|(_, (_, until_ns))| *until_ns);
         if let Some((at, _)) = first {
@@ -139,6 +155,7 @@ impl Operators {
     pub fn ended(&mut self, node: u64) {
         self.snapshots.retain(|(of, _)| *of != node);
         self.lost_track(node);
+        self.handing_over.remove(&node);
     }
 }
 

@@ -35,9 +35,10 @@ impl Orders {
         if *why == ChangeError::Replaced {
             return None; // It belongs to an earlier order.
         }
-        let Order { change, before, .. } = self.0.remove(at);
-        let is_wrong = *why == ChangeError::OtherMembers && change.only_if.is_none_or(|expected| expected == before);
-        if is_wrong { broken(Property::Liveness, node, "refuses a change, and has the members that it expects") } else { None }
+        if self.0.remove(at).may_fail(why) {
+            return None;
+        }
+        broken(Property::Liveness, node, &format!("refuses a change for a reason that is not true: {why}"))
     }
 
     /// Judges the members with which a node says that a change is done.
@@ -60,6 +61,27 @@ impl Orders {
 }
 
 impl Order {
+    /// Returns whether a reason can be true of the order. Reasons that depend on other nodes always can.
+    fn may_fail(&self, why: &ChangeError) -> bool {
+        let Self { change, before, .. } = self;
+        let named = || [&change.voters, &change.witnesses, &change.learners, &change.gone].into_iter().flatten();
+        let addressed = || change.addresses.iter().map(|(node, _)| node);
+        match why {
+            ChangeError::OtherMembers => change.only_if.as_ref().is_some_and(|expected| expected != before),
+            ChangeError::NoMember(node) => !before.contains(*node),
+            ChangeError::Unknown(node) => !before.contains(*node) || change.gone.contains(node),
+            ChangeError::OtherKind(node) => before.contains(*node) && before.is_witness(*node) != change.witnesses.contains(node),
+            ChangeError::Leads(node) => node.0 == self.node && change.renewed.contains(node),
+            ChangeError::NoAddress(node) => addressed().any(|named| named == node),
+            ChangeError::Twice(node) => [named().collect::<Vec<_>>(), addressed().collect(), change.renewed.iter().collect()]
+                .iter()
+                .any(|nodes| nodes.iter().filter(|named| **named == node).count() > 1),
+            ChangeError::Nothing => self.leads_to(before),
+            ChangeError::Silent(nodes) => !nodes.is_empty() && !nodes.contains(&NodeId(self.node)),
+            _ => true,
+        }
+    }
+
     /// Returns whether the order is valid, and has this result.
     fn leads_to(&self, after: &Configuration) -> bool {
         let Self { change, before, .. } = self;
@@ -141,7 +163,11 @@ mod tests {
         let mut orders = Orders::default();
         orders.took(5, 1, &leave, &voters(&[1, 2, 3]));
         assert!(orders.refused(5, 1, &ChangeError::Replaced).is_none());
-        assert!(orders.clone().refused(5, 1, &ChangeError::OtherMembers).is_some());
+        let named =
+            [ChangeError::NoMember, ChangeError::Twice, ChangeError::OtherKind, ChangeError::Leads].map(|why| why(NodeId(3)));
+        for untrue in named.into_iter().chain([ChangeError::OtherMembers, ChangeError::Nothing]) {
+            assert!(orders.clone().refused(5, 1, &untrue).is_some(), "{untrue}");
+        }
         assert!(orders.refused(5, 1, &ChangeError::UnderWay).is_none());
         assert!(orders.done(1, &voters(&[1, 2])).is_some());
     }

@@ -3,11 +3,12 @@
 //! Not here: messages, disks and processes, which need no report ([`super::Judge`]).
 
 use squall_checkers::raft::{Observation as Seen, Role};
+use squall_checkers::violation::Property;
 use squall_raft::observation::{Observation, RoleKind};
+use squall_raft::types::NodeId;
 
-use super::Judge;
-use super::position;
 use super::shadow::ShadowLog;
+use super::{Judge, broken, position};
 use crate::scenario::{Event, Mark};
 
 impl Judge {
@@ -57,6 +58,7 @@ impl Judge {
                 self.may_have_regrouped(node);
                 self.checked(|judge| {
                     judge.marks.role_changed(node, term.0, role, &judge.cluster);
+                    judge.operators.changed_role(node);
                     judge.see(at_ns, number, &Seen::Role { node, term: term.0, role: role_of(role) });
                 });
                 self.cluster.set_term(node, term.0);
@@ -73,6 +75,9 @@ impl Judge {
                 self.checked(|judge| {
                     judge.marks.appended(node, id.term.0, hash);
                     judge.obligations.appended(node, at_ns);
+                    if judge.operators.is_handing_over(at_ns, node) {
+                        judge.appended_in_handover(node);
+                    }
                     judge.see(at_ns, number, &Seen::Append { node, index: id.index.0, term: id.term.0, hash });
                 });
                 self.happened(Event::Append, node);
@@ -201,6 +206,15 @@ impl Judge {
                 judge.see(at_ns, number, &Seen::Apply { node, index: index.0, digest });
             }),
             other => unreachable!("found {other:?}, expected an observation that the judge knows"),
+        }
+    }
+
+    /// Judges an entry of a node that has an order to hand over. Only a leader that was removed may go on with that change.
+    #[cold]
+    fn appended_in_handover(&mut self, node: u64) {
+        let leads = self.cluster.get(node).is_some_and(|view| view.role == RoleKind::Leader);
+        if leads && self.changes.members(node).is_some_and(|members| members.is_voter(NodeId(node))) {
+            self.found(broken(Property::Liveness, node, "adds to its log while it hands over"));
         }
     }
 
