@@ -69,8 +69,12 @@ impl Order {
         match why {
             ChangeError::OtherMembers => change.only_if.as_ref().is_some_and(|expected| expected != before),
             ChangeError::NoMember(node) => !before.contains(*node),
-            ChangeError::Unknown(node) => !before.contains(*node) || change.gone.contains(node),
-            ChangeError::OtherKind(node) => before.contains(*node) && before.is_witness(*node) != change.witnesses.contains(node),
+            // An outgoing voter is about to leave, too.
+            ChangeError::Unknown(node) => {
+                !before.contains(*node) || change.gone.contains(node) || before.outgoing().contains(node)
+            }
+            // Before the first change, the judge does not know who is a witness.
+            ChangeError::OtherKind(node) => before.contains(*node) && named().any(|named| named == node),
             ChangeError::Leads(node) => node.0 == self.node && change.renewed.contains(node),
             ChangeError::NoAddress(node) => addressed().any(|named| named == node),
             ChangeError::Twice(node) => [named().collect::<Vec<_>>(), addressed().collect(), change.renewed.iter().collect()]
@@ -164,7 +168,7 @@ mod tests {
         orders.took(5, 1, &leave, &voters(&[1, 2, 3]));
         assert!(orders.refused(5, 1, &ChangeError::Replaced).is_none());
         let named =
-            [ChangeError::NoMember, ChangeError::Twice, ChangeError::OtherKind, ChangeError::Leads].map(|why| why(NodeId(3)));
+            [ChangeError::NoMember, ChangeError::Twice, ChangeError::NoAddress, ChangeError::Leads].map(|why| why(NodeId(3)));
         for untrue in named.into_iter().chain([ChangeError::OtherMembers, ChangeError::Nothing]) {
             assert!(orders.clone().refused(5, 1, &untrue).is_some(), "{untrue}");
         }
