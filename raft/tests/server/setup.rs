@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -72,10 +73,14 @@ pub async fn no_task_is_left() {
 }
 
 /// Free addresses. Another program may take one before the test does; [`Setup::start`] waits for it.
+///
+/// They lie below the ports that the system gives out. Otherwise a server of the same test could get one, and keep it.
 pub fn addresses<const N: usize>() -> [String; N] {
-    // Bound at the same time, so that they differ.
-    let ports: [TcpListener; N] = std::array::from_fn(|_| TcpListener::bind("127.0.0.1:0").expect("a free port"));
-    ports.map(|port| port.local_addr().expect("an address").to_string())
+    static GIVEN: AtomicU32 = AtomicU32::new(0);
+    #[expect(clippy::disallowed_methods, reason = "two runs of the tests on one machine need different ports")]
+    let first = 10_000 + std::process::id() % 200 * 100;
+    let mut all = std::iter::repeat_with(|| format!("127.0.0.1:{}", first + GIVEN.fetch_add(1, Ordering::Relaxed))).take(1_000);
+    std::array::from_fn(|_| all.find(|address| TcpListener::bind(address).is_ok()).expect("a free port"))
 }
 
 /// The settings from which one server is started.
