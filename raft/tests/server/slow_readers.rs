@@ -152,7 +152,16 @@ async fn answers_to_commands_that_find_no_room_can_be_had_later() {
     }
     assert_eq!(unknown.len() as u64, server.stats().answers_without_room);
     for sequence in unknown {
-        assert_eq!(len(&ask(&client, &command(sequence)).await), LONG);
+        // An answer may arrive before the server has freed its room.
+        let answer = async {
+            loop {
+                match ask(&client, &command(sequence)).await {
+                    Reply::Unknown => {}
+                    reply => return reply,
+                }
+            }
+        };
+        assert_eq!(len(&in_time("room for an answer", answer).await), LONG);
     }
     drop((client, deaf));
     assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
