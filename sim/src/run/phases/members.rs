@@ -172,8 +172,10 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             0 => change.learner(node).without(node),
             1 => change.at(node, "no port"),
             2 => change.renewed(leader),
-            // A member stays of its kind.
-            3 if self.is_witness(node) && self.members_of(leader).contains(node) => change.learner(node),
+            // A member stays of its kind. The order would be valid after a removal of the witness, so it has a condition.
+            3 if self.is_witness(node) && self.members_of(leader).contains(node) => {
+                change.learner(node).only_if(self.members_of(leader))
+            }
             3..10 => change.only_if(self.members_of(node)),
             _ => change.only_if(self.members_of(leader)),
         }
