@@ -80,8 +80,8 @@ pub enum ChangeError {
     /// Another change is under way, or the leader is new or hands over. Try again later.
     #[error("found another change under way, or a new leader, expected the end of it")]
     UnderWay,
-    /// A later change took the place of this one before its new voters had caught up. They stay members without a vote, also
-    /// those that were renewed.
+    /// A later change took the place of this one while it waited for new or silent voters. Its earlier steps stay in force. New
+    /// and renewed voters that had not caught up stay members without a vote.
     #[error("a later change has taken the place of this one")]
     Replaced,
     /// So many voters are silent that the others would be no quorum.
