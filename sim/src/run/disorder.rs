@@ -18,9 +18,22 @@ pub(crate) fn plant() {
 pub(super) fn start_order(clients: usize) -> Vec<usize> {
     #[cfg(any(feature = "mutants", feature = "unordered"))]
     if IS_PLANTED.load(Ordering::Relaxed) {
-        #[expect(clippy::disallowed_types, reason = "the planted nondeterminism that must be found")]
-        let order: std::collections::HashSet<usize> = (0..clients).collect();
-        return order.into_iter().collect();
+        return another_order(clients);
     }
     (0..clients).collect()
+}
+
+/// The order of a hash set, but not the one of the last run. Two sets of five clients agree once in 120 times.
+#[cfg(any(feature = "mutants", feature = "unordered"))]
+fn another_order(clients: usize) -> Vec<usize> {
+    static LAST: std::sync::Mutex<Vec<usize>> = std::sync::Mutex::new(Vec::new());
+    #[expect(clippy::disallowed_types, reason = "the planted nondeterminism that must be found")]
+    let set: std::collections::HashSet<usize> = (0..clients).collect();
+    let mut order: Vec<usize> = set.into_iter().collect();
+    let mut last = LAST.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+    if order == *last {
+        order.reverse();
+    }
+    last.clone_from(&order);
+    order
 }
