@@ -111,8 +111,10 @@ pub struct Run<S: Subject, A = World<Node<<S as Subject>::Machine>>> {
     totals: Totals,
     late: Vec<(ClientId, NodeId, Request)>,
     phase: Phase,
-    /// The nodes that clients ask, in ascending order: every node, or the core in the liveness phase.
+    /// The nodes that must make progress, in ascending order: every node, or the core in the liveness phase.
     core: Vec<NodeId>,
+    /// The nodes that clients ask, in ascending order: the core, and a leader that has removed all of it.
+    asked: Vec<NodeId>,
     /// Faults that began, by their place in the plan, and whether they took effect.
     tried: BTreeMap<u32, bool>,
     /// Restarts nodes that halted.
@@ -263,6 +265,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             late: Vec::new(),
             phase: Phase::Safety,
             core: (1..=plan.nodes).map(NodeId).collect(),
+            asked: (1..=plan.nodes).map(NodeId).collect(),
             tried: BTreeMap::new(),
             supervisor: Supervisor::new(entropy),
             lost: BTreeMap::new(),
@@ -456,7 +459,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             now_ns: self.arena.now(),
             open: !matches!(self.phase, Phase::Draining { .. } | Phase::Silent { .. }),
             may_give_up: self.phase == Phase::Safety,
-            nodes: &self.core,
+            nodes: &self.asked,
             subject: &self.subject,
             history: &mut self.history,
             sources: self.sources.as_mut(),

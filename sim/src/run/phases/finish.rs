@@ -229,7 +229,7 @@ fn close<S: Subject, A: Arena<Node<S::Machine>>>(run: &mut Run<S, A>) {
         now_ns: run.arena.now(),
         open: false,
         may_give_up: true,
-        nodes: &run.core,
+        nodes: &run.asked,
         subject: &run.subject,
         history: &mut run.history,
         sources: run.sources.as_mut(),

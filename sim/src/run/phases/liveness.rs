@@ -70,6 +70,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             self.ended.get_or_insert(Ending::Unavailable);
             return;
         };
+        self.asked.clone_from(&core);
         self.core = core;
         self.mark_core();
         let now_ns = self.arena.now();
@@ -163,6 +164,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             Phase::Draining { commit_index } | Phase::Silent { commit_index, .. } => (true, commit_index),
         };
         self.follow_tenure();
+        self.tell_clients_of_leader();
         let facts = finish::facts(self, healed_at_commit);
         if !facts.committed_since_heal {
             self.probe(observer);
@@ -185,6 +187,17 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         let tenure = finish::agreed_leader(self).map(|(term, leader)| Tenure { leader, term, since_ns: now_ns });
         let same = |before: &Tenure| tenure.is_some_and(|now| (now.leader, now.term) == (before.leader, before.term));
         self.tenure = self.tenure.filter(same).or(tenure);
+    }
+
+    /// Tells clients of a leader that has none of their nodes among its members. A change that was ordered before the healing
+    /// may remove the whole core, and a removed node knows no leader.
+    fn tell_clients_of_leader(&mut self) {
+        let Some(leader) = self.tenure.map(|tenure| NodeId(tenure.leader)) else { return };
+        let members = self.members_of(leader);
+        if !self.asked.iter().any(|node| *node == leader || members.contains(*node)) {
+            self.asked.push(leader);
+            self.asked.sort_unstable();
+        }
     }
 
     /// Asks for a commit, because clients may have only reads left, and reads commit nothing.
