@@ -21,6 +21,7 @@ use super::shared_node::SharedNode;
 use super::stats::add;
 use super::tasks::Tasks;
 use crate::applier::StateMachine;
+use crate::types::LocalTime;
 
 type AnswerPlace = OwnedPermit<Numbered>;
 
@@ -41,8 +42,8 @@ pub(super) async fn serve<S, E>(
     // Not owned by the reader: after it has ended, the accepted requests are still answered.
     tasks.spawn(answers::send_all(Arc::clone(&shared), place, write_half, waiting, Arc::clone(&pinged)));
     let (env, idle_ns) = (shared.env.clone(), shared.limits.session_idle_ns);
-    let mut heard = env.now();
-    let mut silence = std::pin::pin!(env.sleep_until(heard.plus_ns(idle_ns)));
+    let mut idle = Idle::new(env.now(), idle_ns);
+    let mut silence = std::pin::pin!(env.sleep_until(idle.doubted_at()));
     loop {
         match receiver.next() {
             Ok(Some(Incoming::Request { id, request })) => {
@@ -65,12 +66,12 @@ pub(super) async fn serve<S, E>(
                     read = read_half.read_buf(receiver.buffer()) => read.unwrap_or(0),
                     () = &mut silence => {
                         let now = env.now();
-                        if now >= heard.plus_ns(idle_ns) {
+                        let Some(again) = idle.look(now) else {
                             add(&shared.counters.idle_closed, 1);
-                            shared.tell_of_silent_client(now, now.0.saturating_sub(heard.0));
+                            shared.tell_of_silent_client(now, now.0.saturating_sub(idle.heard.0));
                             return;
-                        }
-                        silence.set(env.sleep_until(heard.plus_ns(idle_ns)));
+                        };
+                        silence.set(env.sleep_until(again));
                         continue;
                     }
                 };
@@ -78,7 +79,7 @@ pub(super) async fn serve<S, E>(
                     add(&shared.counters.cut_off, u64::from(receiver.end().is_err()));
                     return;
                 }
-                heard = env.now();
+                idle = Idle::new(env.now(), idle_ns);
                 add(&shared.counters.bytes_received, read as u64);
             }
             Ok(Some(_)) | Err(_) => {
@@ -103,5 +104,58 @@ where
             shared.serve_accepted();
             answers.clone().reserve_owned().await
         }
+    }
+}
+
+/// The time in which a client has sent nothing.
+///
+/// It ends only after a second look. A process that was stopped may see its timers before the bytes that came meanwhile.
+struct Idle {
+    heard: LocalTime,
+    limit_ns: u64,
+    is_doubted: bool,
+}
+
+impl Idle {
+    const fn new(heard: LocalTime, limit_ns: u64) -> Self {
+        Self { heard, limit_ns, is_doubted: false }
+    }
+
+    /// The least time between the two looks.
+    const fn grace_ns(&self) -> u64 {
+        self.limit_ns / 8
+    }
+
+    fn doubted_at(&self) -> LocalTime {
+        self.heard.plus_ns(self.limit_ns - self.grace_ns())
+    }
+
+    /// Returns when to look again, or `None` if the connection is over.
+    fn look(&mut self, now: LocalTime) -> Option<LocalTime> {
+        if now < self.doubted_at() {
+            return Some(self.doubted_at());
+        }
+        let was_doubted = std::mem::replace(&mut self.is_doubted, true);
+        (!was_doubted).then(|| now.plus_ns(self.grace_ns()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_silent_client_is_given_up_at_the_limit() {
+        let mut idle = Idle::new(LocalTime(100), 800);
+        assert_eq!(idle.look(LocalTime(799)), Some(LocalTime(800)));
+        assert_eq!(idle.look(LocalTime(800)), Some(LocalTime(900)));
+        assert_eq!(idle.look(LocalTime(900)), None);
+    }
+
+    #[test]
+    fn a_process_that_was_stopped_reads_before_it_gives_up() {
+        let mut idle = Idle::new(LocalTime(100), 800);
+        assert_eq!(idle.look(LocalTime(5_000)), Some(LocalTime(5_100)));
+        assert_eq!(idle.look(LocalTime(5_100)), None);
     }
 }

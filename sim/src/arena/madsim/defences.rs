@@ -1,5 +1,5 @@
-//! The end of a healthy run with `tight_driver`: one server stays, and meets connections that break the protocol. Then it falls
-//! silent, and its client must notice.
+//! The end of a healthy run with `tight_driver`: one server stays, and meets connections that break the protocol. Then it
+//! pauses: briefly, which its client must not notice, and for long, which it must.
 //!
 //! None of this is a part of the trace. Not here: the connections ([`super::visitors`]).
 
@@ -54,7 +54,8 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             self.receive(at, server, visitor, limits.keepalive_ns).map_err(|what| format!("meets {who}, and {what}"))
         };
         let received = visitors::all(&host.config.raft, &limits, peer).into_iter().try_for_each(receive);
-        let what = received.and_then(|()| self.be_mistaken(at)).and_then(|()| self.fall_silent(at)).err()?;
+        let paused = || self.pause_briefly(at, limits.session_idle_ns).and_then(|()| self.fall_silent(at));
+        let what = received.and_then(|()| self.be_mistaken(at)).and_then(|()| paused()).err()?;
         Some(Violation::new(Property::Transport, format!("after the run, node {} {what}", host.id)))
     }
 
@@ -102,6 +103,22 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
     pub(super) fn as_client<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> T {
         let clients = self.runtime.handle().get_node(self.clients).expect("the clients' machine");
         self.runtime.block_on(clients.spawn(task)).expect("nobody aborts it")
+    }
+
+    /// Pauses a server for longer than a client may be silent. Its client speaks meanwhile, so it must keep the connection.
+    fn pause_briefly(&self, at: usize, idle_ns: u64) -> Result<(), String> {
+        let (host, gateway) = (&self.hosts[at], &self.gateways[at]);
+        let before = (gateway.unanswered(), gateway.lost());
+        self.runtime.handle().pause(host.madsim);
+        gateway.ask(ClientId(0), RequestHandle(0), Request::Members);
+        self.wait(idle_ns + SLACK_NS);
+        self.runtime.handle().resume(host.madsim);
+        self.wait(idle_ns / 2);
+        if (gateway.unanswered(), gateway.lost()) == before {
+            Ok(())
+        } else {
+            Err(format!("is paused for {idle_ns} ns, and then does not answer the request that came meanwhile"))
+        }
     }
 
     /// Pauses a server with an open request. Its client must give the connection up, and each handshake that follows.
