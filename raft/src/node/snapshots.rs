@@ -430,6 +430,8 @@ impl<S: StateMachine> Snapshots<S> {
             (Ok(DiskReply::Bytes(bytes)), Some(file_bytes)) if !bytes.is_empty() => {
                 Some(Box::new(SnapshotPart { last, file_bytes, offset, bytes: bytes.clone() }))
             }
+            // It was removed during the read, and a newer one takes its place.
+            _ if self.len_of(last).is_none() && self.kept.last().is_some_and(|(newest, _)| *newest > last) => None,
             _ => {
                 self.take_soon(); // Another snapshot must take its place.
                 None
