@@ -156,12 +156,18 @@ impl Exploration {
         all
     }
 
-    /// All jobs of the present generation. Scenarios take turns, so that a generation that is cut short has tried each.
+    /// All jobs of the present generation. The runs of each scenario are spread evenly, so that a generation that is cut short
+    /// has kept to the shares.
     fn generation(&self) -> Vec<Job> {
         let shares = self.shares();
-        let turns = 0..shares.iter().copied().max().unwrap_or(0);
-        let scenarios = |turn| shares.iter().enumerate().filter(move |(_, share)| turn < **share);
-        turns.flat_map(|turn| scenarios(turn).map(move |(scenario, _)| self.job(scenario, turn))).collect()
+        let count = shares.len() as u64;
+        let mut jobs = Vec::new();
+        for (scenario, share) in shares.into_iter().enumerate() {
+            let place = |turn: u64| ((turn * count + scenario as u64) << 16) / share;
+            jobs.extend((0..share).map(|turn| (place(turn), self.job(scenario, turn))));
+        }
+        jobs.sort_by_key(|(place, _)| *place);
+        jobs.into_iter().map(|(_, job)| job).collect()
     }
 
     /// The job of a turn. Shards count the seeds of a scenario in steps of their number, so no two have a seed in common.
@@ -330,6 +336,8 @@ mod tests {
     fn many_scenarios_make_a_generation_longer() {
         let scenarios = (0..1000).map(|n| Explored::new(n.to_string(), String::new(), n % 100 == 0)).collect();
         let jobs = Exploration::new(7, Shard::default(), scenarios).jobs();
-        assert_eq!((jobs.len(), jobs.iter().take(1000).map(|job| job.scenario).collect::<BTreeSet<_>>().len()), (4000, 1000));
+        assert_eq!((jobs.len(), jobs.iter().map(|job| job.scenario).collect::<BTreeSet<_>>().len()), (4000, 1000));
+        let swarms = |jobs: &[Job]| jobs.iter().filter(|job| job.scenario % 100 == 0).count();
+        assert!((swarms(&jobs[..400]) * 10).abs_diff(swarms(&jobs)) < 200, "the first tenth keeps to the shares");
     }
 }
