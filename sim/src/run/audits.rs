@@ -6,6 +6,8 @@
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::core::Core;
 use squall_raft::core::role::Role;
+use squall_raft::entry::Payload;
+use squall_raft::log_view::View;
 use squall_raft::node::Node;
 use squall_raft::observation::Observation;
 use squall_raft::process::{DiskOp, FileName};
@@ -83,8 +85,16 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         if let Observation::Recovered { .. } = observation {
             let restored = self.arena.with_process(node, |process| Some(file_name(process.core()?.snapshot()))).flatten();
             self.audit_synced(node, |file| matches!(Owner::of(file), Owner::Segment(_)) || restored.as_ref() == Some(file));
-            let lost = self.arena.with_process(node, |process| process.core().map(lost_entries)).flatten();
-            self.judge.damage.started(node.0, lost.unwrap_or_default());
+            let damage =
+                |process: &Node<S::Machine>| process.core().map(|core| (lost_entries(core), core.log().has_lost_members()));
+            let (lost, doubts_members) = self.arena.with_process(node, damage).flatten().unwrap_or_default();
+            let overlooked = self.judge.damage.started(node.0, lost, doubts_members);
+            self.judge.found(overlooked);
+        }
+        if let Observation::MembersChanged { index, .. } = observation
+            && let Some(id) = self.arena.with_process(node, |process| entry_with_members(process.core()?, index)).flatten()
+        {
+            self.judge.damage.names_members(id);
         }
         if let Observation::SnapshotTaken { last } | Observation::LogReplaced { last, .. } = observation {
             let snapshot = file_name(last);
@@ -203,4 +213,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 /// The entries whose payloads a node has lost.
 fn lost_entries(core: &Core) -> Vec<LogId> {
     std::iter::successors(core.log().lost_behind(LogIndex(0)), |id| core.log().lost_behind(id.index)).collect()
+}
+
+/// The entry at an index, if it names members.
+fn entry_with_members(core: &Core, index: LogIndex) -> Option<LogId> {
+    core.log().id_at(index).filter(|_| matches!(core.log().payload(index), View::Ready(Payload::Configuration(_))))
 }

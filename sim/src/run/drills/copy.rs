@@ -56,16 +56,43 @@ impl DiskCopy {
 
     /// Recovers the log, with all payloads. Then it repeats term and vote, so that the loss of the last frame changes nothing.
     pub fn start(&mut self) -> Result<Recovered, StoreError> {
+        self.start_and_skip(0)
+    }
+
+    /// As [`Self::start`]. Before the repetition, one frame repeats the old term, and one has a term that is higher by so many.
+    pub fn start_and_skip(&mut self, terms: u64) -> Result<Recovered, StoreError> {
         self.stamp.boot += 1;
         let (boot, mut ops) = (BootNumber(self.stamp.boot), Vec::new());
         let mut wal = Wal::boot(Options { cache_bytes: u64::MAX, ..self.options }, boot, &mut ops);
-        let Some(StoreEvent::Recovered(recovered)) = self.work(&mut wal, &mut ops)? else {
+        let Some(StoreEvent::Recovered(mut recovered)) = self.work(&mut wal, &mut ops)? else {
             unreachable!("a boot ends with the log");
         };
-        wal.persist(IoId { boot, seq: 1 }, Persist::HardState(recovered.hard_state));
-        wal.flush(&mut ops);
-        self.work(&mut wal, &mut ops)?;
+        let steps: &[u64] = if terms == 0 { &[0] } else { &[0, terms, 0] };
+        for (seq, step) in (1..).zip(steps) {
+            recovered.hard_state.term.0 += step;
+            wal.persist(IoId { boot, seq }, Persist::HardState(recovered.hard_state));
+            wal.flush(&mut ops);
+            self.work(&mut wal, &mut ops)?;
+        }
         Ok(recovered)
+    }
+
+    /// The number of operations so far.
+    pub const fn operations(&self) -> u64 {
+        self.stamp.ordinal
+    }
+
+    /// Recovers the log as far as that is possible if the operation with this number fails.
+    pub fn start_with_error(&mut self, failing: u64) {
+        self.stamp.boot += 1;
+        let (mut ops, mut number) = (Vec::new(), 0);
+        let mut wal = Wal::boot(self.options, BootNumber(self.stamp.boot), &mut ops);
+        while !ops.is_empty() {
+            let (op, what) = ops.remove(0);
+            number += 1;
+            let result = if number == failing { Err(DiskError::Io) } else { self.execute(&what) };
+            wal.disk_done(op, result, &mut ops);
+        }
     }
 
     /// Recovers the log up to the change with this number, and cuts the power before that change is synced.

@@ -13,7 +13,10 @@ use super::{repair, same};
 use crate::entropy::v1::mix;
 
 /// The mishaps of a drill. Each one meets a copy of its own.
-const MISHAPS: u64 = 3;
+const MISHAPS: u64 = 4;
+
+/// Half of the mishaps meet so many sectors at the end of a segment, where the last two starts have written.
+const LAST_SECTORS: usize = 5;
 
 /// Judges starts and repairs after some mishaps.
 pub(super) fn judge(disk: DiskCopy, before: &Recovered, key: u64) -> Result<(), String> {
@@ -42,13 +45,14 @@ fn draw(disk: &mut DiskCopy, below: impl Fn(u64, usize) -> usize) -> (String, Ve
     let file = segments.swap_remove(at).1;
     let (name, content) = (file.0.clone(), disk.read(&file));
     let sectors = written_sectors(&content);
-    let [sector, other] = [1, 2].map(|field| below(field, sectors) * SECTOR_BYTES);
+    let among = if below(7, 2) == 0 { sectors } else { sectors.min(LAST_SECTORS) };
+    let [sector, other] = [sectors - 1 - below(1, among), below(2, sectors)].map(|sector| sector * SECTOR_BYTES);
     // Headers lie at the beginning of sectors.
     let byte = sector + below(3, SECTOR_BYTES >> below(4, 4));
     let write = |offset: usize, bytes: &[u8]| {
         vec![DiskOp::WriteSync { file: file.clone(), offset: offset as u64, bytes: Bytes::copy_from_slice(bytes) }]
     };
-    match below(5, 8) {
+    match below(5, 9) {
         0 => (format!("the removal of {name}"), vec![DiskOp::Remove { file }]),
         1 if at < newest || disk.options.preallocate => {
             let len = [sector, byte][below(6, 2)] as u64;
@@ -60,6 +64,9 @@ fn draw(disk: &mut DiskCopy, below: impl Fn(u64, usize) -> usize) -> (String, Ve
         }
         3 => (format!("zeros in the sector at {sector} of {name}"), write(sector, &[0; SECTOR_BYTES])),
         4 => (format!("a copy of the sector at {other} to {sector} of {name}"), write(sector, &content[other..][..SECTOR_BYTES])),
+        5 => {
+            (format!("rot that looks torn in the sector at {sector} of {name}"), write(sector, &looking_torn(&content[sector..])))
+        }
         _ => (format!("a flipped bit at {byte} of {name}"), write(byte, &[content[byte] ^ 1 << below(6, 8)])),
     }
 }
@@ -71,11 +78,16 @@ pub(super) fn rot_before_torn_write(disk: &mut DiskCopy) -> Result<(), String> {
     let content = disk.read(&file);
     let offset = (written_sectors(&content) - 1) * SECTOR_BYTES;
     let Some(sector) = content.get(offset..offset + SECTOR_BYTES) else { return Ok(()) };
-    let mut bytes = [sector, &[0xa5; SECTOR_BYTES]].concat();
-    let last = sector[..SECTOR_ROOM_BYTES].iter().rposition(|byte| *byte != 0).unwrap_or_default();
-    bytes[last] ^= 1;
-    bytes[SECTOR_ROOM_BYTES..SECTOR_BYTES].fill(0);
+    let bytes = [looking_torn(sector), [0xa5; SECTOR_BYTES]].concat();
     disk.demand(&DiskOp::WriteSync { file, offset: offset as u64, bytes: bytes.into() }).map(drop)
+}
+
+/// The first sector of some bytes, without its stamp and with a flipped bit at the end of its data.
+fn looking_torn(bytes: &[u8]) -> [u8; SECTOR_BYTES] {
+    let mut sector = [0; SECTOR_BYTES];
+    sector[..SECTOR_ROOM_BYTES].copy_from_slice(&bytes[..SECTOR_ROOM_BYTES]);
+    sector[sector.iter().rposition(|byte| *byte != 0).unwrap_or_default()] ^= 1;
+    sector
 }
 
 /// The unique ids and names of all segments, oldest first.

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  copy -+-> repair and start ---> a mishap ---> start, and repair: the same log, or a refusal
-//!        +-> starts that lose power, one after the other: the same log
+//!        +-> starts that meet an error or lose power, one after the other: the same log
 //!        +-> revive: the same state in a new cluster
 //! ```
 //!
@@ -37,11 +37,14 @@ use crate::world::Status;
 /// One of so many starts with an intact disk has a drill.
 const ONE_IN: u64 = 4;
 
-/// The most drills in a run. Each one reads the log about twenty times.
+/// The most drills in a run. Each one reads the log about thirty times.
 const DRILLS_MAX: u32 = 2;
 
 /// The starts in a row that lose power.
 const INTERRUPTIONS: u64 = 8;
+
+/// One of so many of them comes after a start that meets an error.
+const ERROR_ONE_IN: u64 = 2;
 
 impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     /// Perhaps holds a drill with the disk of a node that is about to start.
@@ -88,24 +91,32 @@ fn drill(crashed: &DiskCopy, key: u64) -> Result<(), String> {
     if crashed.disk.is_intact() {
         let mut disk = crashed.clone();
         disk.disk.tear_unsynced(key);
-        interrupt_starts(disk.clone(), key).map_err(|error| format!("after starts that lost power, {error}"))?;
+        interrupt_starts(disk.clone(), key).map_err(|error| format!("after starts that failed or lost power, {error}"))?;
         mishaps::rot_before_torn_write(&mut disk)?;
         interrupt_starts(disk, key)
-            .map_err(|error| format!("after rot before a torn write, and starts that lost power, {error}"))?;
+            .map_err(|error| format!("after rot before a torn write, and starts that failed or lost power, {error}"))?;
     }
     if repaired.plan.remedies.is_empty() {
         revival::judge(crashed.clone(), &repaired.recovered).map_err(|error| format!("in a revival, {error}"))?;
     }
     // The first start has removed the segments that it took for needless.
-    let again = repaired.disk.clone().start().map_err(|error| format!("a second start refuses the log: {error}"))?;
+    let mut disk = repaired.disk;
+    let again = disk.start_and_skip(1).map_err(|error| format!("a second start refuses the log: {error}"))?;
     same("the snapshot that the log names at a second start", &again.published, &repaired.recovered.published)?;
-    mishaps::judge(repaired.disk, &repaired.recovered, key)
+    // The files that a start has removed may come back.
+    disk.disk.lose_unsynced();
+    mishaps::judge(disk, &Recovered { hard_state: again.hard_state, ..repaired.recovered }, key)
 }
 
-/// Starts that lose power while they write must leave the log as one whole start does.
+/// Starts that meet an error, or lose power while they write, must leave the log as one whole start does.
 fn interrupt_starts(mut disk: DiskCopy, key: u64) -> Result<(), String> {
-    let Ok(expected) = disk.clone().start() else { return Ok(()) };
+    let mut whole = disk.clone();
+    let Ok(expected) = whole.start() else { return Ok(()) };
+    let operations = whole.operations() - disk.operations();
     for number in 0..INTERRUPTIONS {
+        if number % ERROR_ONE_IN == key % ERROR_ONE_IN {
+            disk.start_with_error(between(mix(key, number, 0, 3, 0), 1, operations));
+        }
         disk.start_until(between(mix(key, number, 0, 1, 0), 1, 4), mix(key, number, 0, 2, 0));
     }
     let found = disk.start().map_err(|error| format!("a start refuses the log: {error}"))?;

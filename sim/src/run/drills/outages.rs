@@ -153,6 +153,9 @@ fn trial(mut disk: DiskCopy, starts: u64, key: u64, expected: &[Facts], needs_sn
     if recovered.log.is_damaged() {
         return Err("found damaged entries, and nothing has rotted".to_owned());
     }
+    if recovered.published.as_ref().map(|snapshot| snapshot.last.index).unwrap_or_default() < recovered.purged.index {
+        return Err(format!("found the log purged up to {}, and it names no snapshot of that", recovered.purged));
+    }
     let is_whole = |last| read_snapshot::<SnapshotFault>(last, &mut |op| disk.execute(op), |_| Ok(())).is_ok();
     let mut covering = recovered.snapshots.iter().map(|(last, _)| *last).filter(|last| last.index >= recovered.purged.index);
     if needs_snapshot && recovered.purged != LogId::default() && !covering.any(is_whole) {

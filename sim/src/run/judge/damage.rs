@@ -3,9 +3,11 @@
 //! * It does not acknowledge the entry. Its leader would commit it with one copy too few.
 //! * It does not say that it lacks the entry. It may have acknowledged it before, and a candidate would remove it.
 //!
-//! Either does harm only if more disks fail. Not here: whether a node reports its damage (`run::phases`).
+//! If a damaged entry names members, committed or not, the node knows that it may act by the wrong ones.
+//!
+//! Each does harm only if more disks fail. Not here: whether a node reports its damage (`run::phases`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::message::{Body, Message, Promise};
@@ -14,19 +16,31 @@ use squall_raft::types::LogId;
 
 use super::broken;
 
-/// The entries whose payloads each node has lacked since its start, in order.
+/// The damaged entries of all nodes.
 #[derive(Clone, Debug, Default)]
-pub(in crate::run) struct Damage(BTreeMap<u64, Vec<LogId>>);
+pub(in crate::run) struct Damage {
+    /// The entries whose payloads each node has lacked since its start, in order.
+    lost: BTreeMap<u64, Vec<LogId>>,
+    /// Entries that name members.
+    members: BTreeSet<LogId>,
+}
 
 impl Damage {
-    /// Notes the damaged entries of a node that has started.
-    pub fn started(&mut self, node: u64, lost: Vec<LogId>) {
-        self.0.extend((!lost.is_empty()).then_some((node, lost)));
+    /// Notes an entry that names members.
+    pub fn names_members(&mut self, id: LogId) {
+        self.members.insert(id);
+    }
+
+    /// Judges a node that has started with these damaged entries.
+    pub fn started(&mut self, node: u64, lost: Vec<LogId>, doubts_members: bool) -> Option<Box<Violation>> {
+        let overlooked = lost.iter().copied().find(|id| !doubts_members && self.members.contains(id));
+        self.lost.extend((!lost.is_empty()).then_some((node, lost)));
+        broken(Property::ElectionSafety, node, &format!("is sure of its members, and entry {} with them is damaged", overlooked?))
     }
 
     /// Forgets entries that are repaired or gone.
     pub fn observed(&mut self, node: u64, observation: &Observation) {
-        let Some(lost) = self.0.get_mut(&node) else { return };
+        let Some(lost) = self.lost.get_mut(&node) else { return };
         match *observation {
             Observation::Mended { id } => lost.retain(|lost| *lost != id),
             Observation::Truncated { last, .. } => lost.retain(|lost| lost.index <= last),
@@ -38,7 +52,7 @@ impl Damage {
     /// Judges a message that leaves a node. `committed` is the highest commit index of any node.
     #[inline]
     pub fn sent(&self, node: u64, message: &Message, committed: u64) -> Option<Box<Violation>> {
-        let mut lost = self.0.get(&node)?.iter().filter(|id| id.index.0 > committed);
+        let mut lost = self.lost.get(&node)?.iter().filter(|id| id.index.0 > committed);
         let (says, id) = match (&message.body, message.body.promise()) {
             (Body::Entries { first, lacks: true, .. }, _) => ("says that it lacks", lost.find(|id| *id == first)?),
             (_, Promise::Log(matched)) => ("acknowledges", lost.find(|id| id.index <= matched)?),

@@ -282,7 +282,7 @@ impl Judge {
 
     /// Keeps a violation, if it is the first one.
     #[inline]
-    fn found(&mut self, violation: Option<Box<Violation>>) {
+    pub(super) fn found(&mut self, violation: Option<Box<Violation>>) {
         if let Some(violation) = violation {
             self.violation.get_or_insert(violation);
         }
