@@ -297,6 +297,10 @@ impl Core {
                 // A voter may have fallen silent since the change began. A step that needs it would stop the cluster.
                 let is_blocked = self.blocked_by(&next, |node| self.is_silent(now, leader, **node)).is_some();
                 if is_blocked || !promoted.all(has_caught_up) {
+                    // An earlier step may have removed this leader, and the wait has no end.
+                    if !members.is_voter(self.config.me.node) {
+                        self.leave(now, out);
+                    }
                     return;
                 }
                 #[cfg(feature = "mutants")]
@@ -309,18 +313,20 @@ impl Core {
             }
             #[cfg(feature = "mutants")]
             None if self.config.bug == Some(crate::mutants::Mutant::M10) => None,
-            None if !members.is_voter(self.config.me.node) => {
-                // The others learn of the commit with this round.
-                self.start_round(now, out);
-                self.become_follower(now, None, out);
-                return;
-            }
+            None if !members.is_voter(self.config.me.node) => return self.leave(now, out),
             None => None,
         };
         match next {
             Some(next) => self.append_members(now, next, out),
             None => self.members.is_settled = has_left,
         }
+    }
+
+    /// Steps down, because the leader's removal is committed.
+    fn leave(&mut self, now: LocalTime, out: &mut impl Output) {
+        // The others learn of the commit with this round.
+        self.start_round(now, out);
+        self.become_follower(now, None, out);
     }
 
     fn append_members(&mut self, now: LocalTime, next: Configuration, out: &mut impl Output) {
