@@ -3,7 +3,7 @@
 //! Not here: limits that bind while the node works ([`crate::limit`]).
 
 use super::applying::Pace;
-use super::{Node, Running};
+use super::{Node, Running, Work};
 use crate::applier::{Applier, StateMachine};
 use crate::core::audit::ensure;
 use crate::core::role::Role;
@@ -103,6 +103,9 @@ impl<S: StateMachine> Node<S> {
             ("bytes that hold commands back", usize::try_from(running.core.unapplied_bytes()).unwrap_or(usize::MAX)),
             ("files that only need to be removed", running.snapshots.garbage() + self.store.purged_segments()),
         ];
+        let is_receiving = running.snapshots.under_way().is_some_and(|snapshot| snapshot.work == Work::Receiving);
+        waits
+            .push(("snapshots behind a transfer", usize::from(is_receiving && running.snapshots.is_due(running.seat.applied()))));
         if let Role::Leader(leader) = running.core.role() {
             let in_flight = leader.followers.iter().filter_map(|(_, progress)| progress.inflight());
             waits.push(("appends in flight", in_flight.map(|inflight| inflight.len()).sum()));

@@ -76,9 +76,9 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
     pub(super) fn audit(&self) -> Result<(), String> {
         self.shared.look(|node| {
             let Some(members) = node.core().map(crate::core::Core::membership) else { return Ok(()) };
-            for id in members.voters().iter().chain(members.learners()).filter(|id| **id != self.shared.me) {
-                let Some(expected) = members.address(*id) else { continue };
-                let found = self.slot(*id).map(|slot| slot.address());
+            for id in members.members().into_iter().filter(|id| *id != self.shared.me) {
+                let Some(expected) = members.address(id) else { continue };
+                let found = self.slot(id).map(|slot| slot.address());
                 ensure!(found.as_deref() == Some(expected), "found {found:?} as the address of node {id}, expected {expected}");
             }
             Ok(())

@@ -81,17 +81,23 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         }
     }
 
-    /// Lets clients dial a server in place of another member. They must name the mistake.
+    /// Lets clients dial a server in place of another member. They must name the mistake, and dial again.
     fn be_mistaken(&self, at: usize) -> Result<(), String> {
         let right = gateway::options(at, &self.hosts[at].config.raft);
         for wrong in
             [Options { cluster: visitors::other(right.cluster), ..right.clone() }, Options { node: visitors::UNKNOWN, ..right }]
         {
             let env = env::SimEnv::of_clients(&self.shared, self.hosts.len());
+            let dials = self.shared.dials().count(at);
             let trouble = self.as_client(async move {
                 let client = Client::new(env, wrong);
-                client.ask(Request::Members, SLACK_NS).await.err().and_then(|_| client.trouble())
+                let trouble = client.ask(Request::Members, SLACK_NS).await.err().and_then(|_| client.trouble());
+                madsim::time::sleep(Duration::from_nanos(gateway::REDIAL_MAX_NS)).await;
+                trouble
             });
+            if self.shared.dials().count(at) < dials + 2 {
+                return Err("greets a client that means another member, which never dials again".to_owned());
+            }
             if !matches!(trouble, Some(Trouble::Stranger { .. })) {
                 return Err(format!("greets a client that means another member, which reports {trouble:?}"));
             }

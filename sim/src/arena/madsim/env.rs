@@ -104,7 +104,7 @@ impl Env for SimEnv {
 
     async fn listen(&self, address: &str) -> io::Result<Incoming> {
         let listener = TcpListener::bind(address).await?;
-        Ok(Incoming { env: self.clone(), listener })
+        Ok(Incoming { env: self.clone(), listener, attempts: 0 })
     }
 
     async fn addresses(&self, name: &str) -> io::Result<Vec<String>> {
@@ -223,16 +223,24 @@ impl Drop for Sleep {
     }
 }
 
+/// On a machine with short writes, one of so many attempts to accept a connection fails. The connection waits for the next one.
+const ACCEPTS_PER_ERROR: u64 = 8;
+
 /// The listener of a machine.
 pub(super) struct Incoming {
     env: SimEnv,
     listener: TcpListener,
+    attempts: u64,
 }
 
 impl env::Listener for Incoming {
     type Stream = Stream;
 
     async fn accept(&mut self) -> io::Result<Stream> {
+        self.attempts += 1;
+        if self.attempts.is_multiple_of(ACCEPTS_PER_ERROR) && self.env.shared.machine(self.env.machine).has_short_writes {
+            return Err(io::Error::other("too many open files"));
+        }
         let (stream, _) = self.listener.accept().await?;
         self.env.stream(stream)
     }

@@ -27,6 +27,7 @@ pub(super) fn judge(disk: DiskCopy, before: &Recovered, key: u64) -> Result<(), 
         ops.iter().try_for_each(|op| disk.demand(op).map(drop))?;
         judge_repair(disk, before).map_err(|error| format!("after {mishap}, {error}"))?;
     }
+    lose_log(disk.clone(), before)?;
     let mut of_another = disk;
     match key % 3 {
         0 => of_another.options.identity.cluster.0 ^= 1,
@@ -34,6 +35,16 @@ pub(super) fn judge(disk: DiskCopy, before: &Recovered, key: u64) -> Result<(), 
         _ => of_another.options.identity.me.incarnation.0 += 1,
     }
     of_another.start().map_or(Ok(()), |_| Err("a start accepts the log of another member".into()))
+}
+
+/// A folder with a snapshot is no new one, even if its log is gone and the node may begin one.
+fn lose_log(mut disk: DiskCopy, before: &Recovered) -> Result<(), String> {
+    if before.snapshots.is_empty() {
+        return Ok(());
+    }
+    segments(&disk).into_iter().try_for_each(|(_, file)| disk.demand(&DiskOp::Remove { file }).map(drop))?;
+    disk.options.initialize = true;
+    disk.start().map_or(Ok(()), |_| Err("after the removal of all segments, a start begins a new log beside a snapshot".into()))
 }
 
 /// A mishap in words, and its operations. `below` draws a number by its field.

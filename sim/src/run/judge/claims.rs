@@ -97,6 +97,7 @@ impl Judge {
             self.quorums.took(at_ns, node, from, message);
             self.compaction.took(node, message);
             self.shipments.took(node, from, message);
+            self.tails.took(node, message);
             let boot = u64::from(message.envelope.boot.0);
             if self.boots.get(super::position(from)) == Some(&boot) {
                 self.releases.took(node, from, boot);

@@ -6,6 +6,7 @@
 //! | a node raises its term, with pre-vote on | A majority has granted its pre-vote, or it was told to take over. |
 //! | a candidate campaigns again | Its requests for votes have left it. |
 //! | a node takes over | It has heard no later heartbeat round than that of the order. |
+//! | a candidate says that it was handed over to | It was told to take over in the term before. |
 //! | a node grants a pre-vote, or a vote that is not handed over | It has not restarted for the shortest election timeout. |
 //! | a leader reads by lease | It has told nobody to take over. |
 //!
@@ -39,6 +40,8 @@ struct Voter {
     /// The nodes that granted its last pre-vote.
     granted: Vec<u64>,
     is_handed_over: bool,
+    /// The terms in which it took over.
+    took_over: Vec<u64>,
     /// True if it is a candidate whose requests wait for its disk.
     must_ask: bool,
     /// The term and the round of the latest heartbeat, and of the last order to take over.
@@ -99,6 +102,13 @@ impl Elections {
         let voter = self.voters.get_mut(position(node))?;
         match message.body {
             Body::TakeOver {} => voter.has_given_up_lease = true,
+            Body::RequestHandedVote { .. } if !voter.took_over.contains(&(message.envelope.term.0 - 1)) => {
+                return broken(
+                    Property::Linearizability,
+                    node,
+                    "asks for votes as a successor, and nobody has handed over to it",
+                );
+            }
             Body::RequestVote { .. } | Body::RequestHandedVote { .. } => voter.must_ask = false,
             Body::PreVote { granted: true, .. } if at_ns < voter.grants_from_ns => {
                 return broken(Property::Liveness, node, "grants a pre-vote, and has just restarted");
@@ -118,7 +128,10 @@ impl Elections {
             Observation::TookOver { .. } if voter.rounds[1] < voter.rounds[0] => {
                 return broken(Property::Liveness, node, "takes over, and has heard a later round than that of the order");
             }
-            Observation::TookOver { .. } => voter.is_handed_over = true,
+            Observation::TookOver { term } => {
+                voter.is_handed_over = true;
+                voter.took_over.push(term.0);
+            }
             Observation::Voted { .. }
                 if at_ns < voter.grants_from_ns && !voter.is_asked_by_successor && !voter.is_handed_over =>
             {

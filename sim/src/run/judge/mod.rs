@@ -24,6 +24,7 @@ mod sessions;
 pub(in crate::run) mod shadow;
 mod shipments;
 mod stability;
+mod tails;
 #[cfg(test)]
 mod tests;
 
@@ -67,6 +68,7 @@ use crate::run::judge::sessions::Sessions;
 use crate::run::judge::shadow::ShadowLog;
 use crate::run::judge::shipments::Shipments;
 use crate::run::judge::stability::Stability;
+use crate::run::judge::tails::Tails;
 use crate::scenario::{Event, Mark};
 use crate::world::{Observer, WorldEvent};
 
@@ -119,6 +121,7 @@ pub struct Judge {
     commands: Commands,
     sessions: Sessions,
     shipments: Shipments,
+    tails: Tails,
     quorums: Quorums,
     stability: Stability,
     elections: Elections,
@@ -165,6 +168,7 @@ impl Judge {
             commands: Commands::default(),
             sessions: Sessions::default(),
             shipments: Shipments::default(),
+            tails: Tails::default(),
             damage: Damage::default(),
             quorums: Quorums::new(plan),
             releases: Releases::default(),
@@ -321,6 +325,9 @@ impl Judge {
         let broken = broken.or_else(|| self.elections.sent(at_ns, node, message)).or_else(|| self.reads.sent(node, message));
         let broken = broken.or_else(|| self.quorums.sent(at_ns, node, message)).or_else(|| self.compaction.sent(node, message));
         let broken = broken.or_else(|| self.damage.sent(node, message, self.checker.last_committed()));
+        // A node that has lost its state has purged more than it has applied.
+        let settled = || if self.disks.is_sound(node) { self.checker.last_applied(node) } else { self.checker.last_committed() };
+        let broken = broken.or_else(|| self.tails.sent(node, message, settled));
         if let Some(broken) = broken.or_else(|| self.operators.sent(at_ns, node, message)) {
             self.violation.get_or_insert(broken);
         }

@@ -59,6 +59,8 @@ struct Count {
     recent: VecDeque<(u64, u64)>,
     /// The last time at which the role or the members changed, or the clock could not be followed.
     since_ns: u64,
+    /// The same without changes of the members.
+    listens_since_ns: u64,
     peers: Vec<Peer>,
     /// The nodes that the leader's last change must not have made voters.
     unready: Vec<NodeId>,
@@ -87,6 +89,7 @@ impl Count {
 
     fn begin_role(&mut self, at_ns: u64, term: u64, leads: bool) {
         (self.since_ns, self.term, self.leads, self.round, self.has_committed) = (at_ns, term, leads, 0, false);
+        self.listens_since_ns = at_ns;
         self.peers.fill(Peer::default());
         self.recent.clear();
         self.unready.clear();
@@ -95,7 +98,7 @@ impl Count {
 
     fn change_members(&mut self, at_ns: u64, node: u64, timeout_ns: u64) {
         let before = self.members.take().filter(|_| self.leads);
-        let is_calm = |before: &&Configuration| !before.is_joint() && self.since_ns + timeout_ns < at_ns;
+        let is_calm = |before: &&Configuration| !before.is_joint() && self.listens_since_ns + timeout_ns < at_ns;
         self.voters_before = before.as_ref().filter(is_calm).map_or_else(Vec::new, |before| before.voters().to_vec());
         let behind = (1..).zip(&self.peers).filter(|(id, peer)| *id != node && peer.matched < self.committed);
         let had_no_vote = |id: &NodeId| before.as_ref().is_some_and(|before| !before.is_voter(*id));
@@ -132,8 +135,10 @@ impl Quorums {
         let is_heard = |id: &&NodeId| {
             id.0 == node || count.peers.get(position(id.0)).is_some_and(|peer| peer.heard_ns + self.timeout_ns >= count.since_ns)
         };
-        let only_removes = voters.len() < before.len() && voters.iter().all(|id| before.contains(id));
-        if only_removes && voters.iter().filter(is_heard).count() * 2 <= voters.len() {
+        // A new voter has caught up, however long ago.
+        let is_present = |id: &&NodeId| is_heard(id) || !before.contains(id);
+        let removes = before.iter().any(|id| !voters.contains(id));
+        if removes && voters.iter().filter(is_present).count() * 2 <= voters.len() {
             return broken(Property::Liveness, node, "removes a voter, and hears no quorum of the rest");
         }
         if let Some(other) = members.members().into_iter().find(|id| members.is_witness(*id) != (id.0 > self.replicas)) {
@@ -147,7 +152,10 @@ impl Quorums {
 
     /// Notes a node that was paused, or whose clock has jumped.
     pub fn lost_track(&mut self, at_ns: u64, node: u64) {
-        self.nodes.get_mut(position(node)).into_iter().for_each(|count| count.since_ns = at_ns);
+        self.nodes
+            .get_mut(position(node))
+            .into_iter()
+            .for_each(|count| (count.since_ns, count.listens_since_ns) = (at_ns, at_ns));
     }
 
     /// The term and the round of a node's last heartbeats.

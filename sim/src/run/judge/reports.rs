@@ -41,6 +41,7 @@ impl Judge {
                     self.checked(|judge| {
                         judge.stability.restarted(at_ns, node);
                         judge.elections.restarted(at_ns, node);
+                        judge.tails.restarted(node);
                     });
                 }
                 self.cluster.came_up(node, term.0);
