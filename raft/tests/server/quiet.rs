@@ -212,6 +212,8 @@ async fn a_client_that_pings_stays() {
     }
     assert_eq!(server.stats().idle_closed, 0);
     clock.pass(IDLE).await;
+    assert_eq!(server.stats().idle_closed, 0, "after such a jump of its clock, the server first reads what may have come");
+    clock.pass(IDLE / 8).await;
     // The server answered its pings.
     while let Some(said) = raw.hear().await {
         assert_eq!(said, Incoming::Ping);
