@@ -104,8 +104,8 @@ impl<S: StateMachine> Node<S> {
             ("files that only need to be removed", running.snapshots.garbage() + self.store.purged_segments()),
         ];
         let is_receiving = running.snapshots.under_way().is_some_and(|snapshot| snapshot.work == Work::Receiving);
-        waits
-            .push(("snapshots behind a transfer", usize::from(is_receiving && running.snapshots.is_due(running.seat.applied()))));
+        let is_due = running.snapshots.is_due(running.seat.applied());
+        waits.push(("snapshots behind a transfer", usize::from(is_receiving && is_due)));
         if let Role::Leader(leader) = running.core.role() {
             let in_flight = leader.followers.iter().filter_map(|(_, progress)| progress.inflight());
             waits.push(("appends in flight", in_flight.map(|inflight| inflight.len()).sum()));

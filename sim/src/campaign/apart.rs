@@ -12,6 +12,9 @@ use std::time::Duration;
 /// The most wall time that a run may take.
 pub(super) const LIMIT: Duration = Duration::from_secs(120);
 
+/// A limit is waited for in so many parts. A process that was suspended, as by Ctrl-Z, then loses only one of them.
+const PARTS: u32 = 120;
+
 /// The result of work on its own thread.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Ended<T> {
@@ -30,11 +33,17 @@ pub(super) fn apart<T: Send + 'static>(limit: Duration, work: impl FnOnce() -> T
         // The receiver is gone if the work took too long.
         let _ = done.send(work());
     });
-    match result.recv_timeout(limit) {
+    match receive(&result, limit) {
         Ok(result) => Ended::Done(result),
         Err(RecvTimeoutError::Disconnected) => Ended::Vanished,
         Err(RecvTimeoutError::Timeout) => Ended::Left,
     }
+}
+
+/// Waits for a value until this process has been awake for the limit.
+pub(super) fn receive<T>(from: &Receiver<T>, limit: Duration) -> Result<T, RecvTimeoutError> {
+    let mut waits = (0..PARTS).map(|_| from.recv_timeout(limit / PARTS));
+    waits.find(|result| !matches!(result, Err(RecvTimeoutError::Timeout))).unwrap_or(Err(RecvTimeoutError::Timeout))
 }
 
 /// Starts work on a fresh thread. Returns the receiver of the values that the work sends.

@@ -95,7 +95,7 @@ pub(super) fn compare_apart(run: impl Fn(Lines) + Clone + Send + 'static) -> Opt
 }
 
 fn first_difference(first: &Receiver<Said>, second: &Receiver<Said>) -> Option<Difference> {
-    let next = |from: &Receiver<Said>| from.recv_timeout(apart::LIMIT).ok();
+    let next = |from: &Receiver<Said>| apart::receive(from, apart::LIMIT).ok();
     loop {
         let (one, other) = (next(first), next(second));
         if one == other {
