@@ -30,7 +30,7 @@ use crate::node::request::{Refused, Reply, Request};
 use crate::node::{Node, NodeConfig};
 use crate::observation::Observation;
 use crate::process::{Boot, DiskOp, Effect, Effects, Input, OpId, Process, RequestId};
-use crate::types::{LocalTime, LogIndex, NodeId};
+use crate::types::{LocalTime, LogIndex, NodeId, Term};
 
 /// The approximate length of an answer without the state machine's output.
 const FRAME_BYTES: usize = 32;
@@ -79,8 +79,8 @@ pub(super) struct NodeState<S: StateMachine> {
     pub(super) tap: Box<dyn Tap<S>>,
     /// One entry for each peer.
     pub(super) lanes: BTreeMap<NodeId, Arc<Lanes>>,
-    /// The index of the members that were looked at last.
-    members_since: Option<LogIndex>,
+    /// The index and the term of the members that were looked at last.
+    members_since: Option<(LogIndex, Option<Term>)>,
     /// The destinations of the answers that are still missing.
     open: BTreeMap<RequestId, ReplyTo>,
     next_request: u64,
@@ -404,6 +404,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     fn tell_who_leads(&self, now: LocalTime, state: &mut NodeState<S>) {
         let Some(core) = state.node.core() else { return };
         let (since, _) = core.present_members();
+        // Another leader's entry or snapshot may name other members at the same index.
+        let since = (since, core.log().term_at(since));
         if state.members_since.replace(since) != Some(since) {
             self.members_changed.notify_one();
         }
