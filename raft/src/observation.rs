@@ -393,6 +393,7 @@ observations! {
 
     /// An entry can be relied on again, because no entry before it is damaged any more: a snapshot has replaced them, or other
     /// members had their payloads. It is reported for the snapshot's last entry or the first mended one, and for each one behind it.
+    /// If a truncation removes the last damage, it is reported for the new end of the log.
     Repaired {
         /// The entry.
         id: LogId,

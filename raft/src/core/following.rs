@@ -120,7 +120,7 @@ impl Core {
 
     #[cold]
     pub(super) fn truncate(&mut self, last: LogIndex, out: &mut impl Output) {
-        let from = self.log.last().index;
+        let (from, was_damaged) = (self.log.last().index, self.log.is_damaged());
         self.members.truncate(last);
         #[cfg(feature = "mutants")]
         self.remember_behind(last);
@@ -134,6 +134,9 @@ impl Core {
             self.io.log = end;
         }
         out.push(Effect::Observe(Observation::Truncated { last, from }));
+        if was_damaged && !self.log.is_damaged() && end.index > LogIndex(0) {
+            self.tell_of_repair(end, out);
+        }
         self.persist(Persist::Truncate { last }, out);
     }
 
