@@ -251,29 +251,39 @@ where
     }
 
     /// Waits in a line, and answers the client's pings meanwhile. `None` if the client does not take even those answers.
+    ///
+    /// The wait ends even in the middle of such an answer, whose rest goes out with the next one. Otherwise a client that reads
+    /// nothing would keep the place from all others.
     async fn wait_for<W>(&mut self, place: impl Future<Output = Option<W>>) -> Option<W> {
-        let mut place = std::pin::pin!(place);
-        loop {
-            tokio::select! {
-                biased;
-                place = &mut place => return place,
-                () = self.pinged.notified() => if !self.ping().await {
-                    return None;
-                }
+        let answer_pings = async {
+            self.pinged.notified().await;
+            while self.ping().await {
+                self.pinged.notified().await;
             }
+        };
+        tokio::select! {
+            biased;
+            place = place => place,
+            () = answer_pings => None,
         }
     }
 
     async fn ping(&mut self) -> bool {
+        let before = self.bytes.len();
         codec::encode_ping(&mut self.bytes);
-        add(&self.shared.counters.frames_sent, 1);
+        self.count_frame(before);
         self.send().await
+    }
+
+    /// Counts the frame that was encoded behind so many bytes.
+    fn count_frame(&self, before: usize) {
+        add(&self.shared.counters.frames_sent, 1);
+        add(&self.shared.counters.bytes_sent, (self.bytes.len() - before) as u64);
     }
 
     /// Writes the encoded bytes to the stream. Returns false if the client does not take them in time.
     async fn send(&mut self) -> bool {
         let (env, limits, counters) = (&self.shared.env, &self.shared.limits, &self.shared.counters);
-        add(&counters.bytes_sent, self.bytes.len() as u64);
         let deadline = env.now().plus_ns(limits.write_deadline_ns(self.bytes.len()));
         let (stream, bytes) = (&mut self.stream, &mut self.bytes);
         let sent = async {
@@ -291,10 +301,12 @@ where
     }
 
     fn encode(&mut self, ready: &Ready) {
-        let is_encoded = codec::encode_reply(ready.id, &ready.reply, &self.shared.limits.codec, &mut self.bytes).is_ok();
-        // The request has taken effect, but its reply is too long to be sent. For the client it is as if the answer had
-        // been lost.
-        add(&self.shared.counters.dropped_too_long, u64::from(!is_encoded));
-        add(&self.shared.counters.frames_sent, u64::from(is_encoded));
+        let before = self.bytes.len();
+        match codec::encode_reply(ready.id, &ready.reply, &self.shared.limits.codec, &mut self.bytes) {
+            Ok(()) => self.count_frame(before),
+            // The request has taken effect, but its reply is too long to be sent. For the client it is as if the answer had
+            // been lost.
+            Err(_) => add(&self.shared.counters.dropped_too_long, 1),
+        }
     }
 }
