@@ -103,7 +103,6 @@ use self::tasks::Tasks;
 use self::wire::Hello;
 use crate::applier::StateMachine;
 use crate::config::ConfigError;
-use crate::core::audit::ensure;
 use crate::limit::Bound;
 use crate::node::request::{Reply, Request};
 use crate::node::{Node, NodeConfig};
@@ -267,8 +266,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
     /// The first such work, in words.
     #[doc(hidden)]
     pub fn audit(&self) -> Result<(), String> {
-        let accepted = self.shared.accepted();
-        ensure!(accepted == 0, "found {accepted} requests that were read, and no task that serves them");
+        self.shared.audit()?;
         self.roster.upgrade().map_or(Ok(()), |roster| roster.audit())
     }
 

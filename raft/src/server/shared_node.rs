@@ -26,6 +26,7 @@ use super::stats::{Counters, add};
 use super::tap::Tap;
 use super::waiting::{Asked, Waiting};
 use crate::applier::StateMachine;
+use crate::core::audit::ensure;
 use crate::node::request::{Refused, Reply, Request};
 use crate::node::{Node, NodeConfig};
 use crate::observation::Observation;
@@ -242,9 +243,19 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.waiting.push((request, reply_to));
     }
 
-    /// The number of requests that wait for [`Self::serve_accepted`].
-    pub(super) fn accepted(&self) -> usize {
-        self.waiting.len()
+    /// Checks that a task attends to all work that is due. This holds only while no task can run.
+    pub(super) fn audit(&self) -> Result<(), String> {
+        let (state, accepted) = (self.state(), self.waiting.len());
+        ensure!(accepted == 0, "found {accepted} requests that were read, and no task that serves them");
+        let is_idle = !state.applies && state.halted.is_none();
+        ensure!(
+            !is_idle || state.node.commands_waiting().is_none(),
+            "found commands that are due, and no task that applies them"
+        );
+        ensure!(!is_idle || self.turns.available_permits() == 1, "found a task that keeps the state machine while it waits");
+        let (alarm_ns, deadline_ns) = (self.alarm.set_for_ns.load(Ordering::Acquire), state.deadline_ns());
+        ensure!(alarm_ns <= deadline_ns, "found the alarm set for {alarm_ns} ns, and the node's deadline at {deadline_ns} ns");
+        Ok(())
     }
 
     /// Hands all waiting requests to the node, including those of other tasks. Does nothing if another task has done so
