@@ -90,7 +90,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         machine.entropy_draws = 0;
         machine.garbled = 0;
         machine.applies = false;
-        machine.has_short_writes = self.driver.is_some_and(|driver| driver.is_tight);
+        machine.has_flaky_sockets = self.driver.is_some_and(|driver| driver.is_tight);
         Boot { now: clock.local(now_ns), entropy: machine.entropy_key, number: host.boot }
     }
 

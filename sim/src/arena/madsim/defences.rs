@@ -46,7 +46,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         }
         self.network().update_config(|config| config.send_latency = LATENCY..2 * LATENCY);
         self.shared.change_clock(at, |clock, now_ns| clock.set_rate(now_ns, RATE_PPM_TRUE));
-        self.shared.machine(at).has_short_writes = false;
+        self.shared.machine(at).has_flaky_sockets = false;
         let limits = limits(&host.config.raft, self.driver, host.is_older);
         self.wait(limits.idle_ns + limits.keepalive_ns);
         let receive = |visitor: Visitor| {

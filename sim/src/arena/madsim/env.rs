@@ -223,7 +223,7 @@ impl Drop for Sleep {
     }
 }
 
-/// On a machine with short writes, one of so many attempts to accept a connection fails. The connection waits for the next one.
+/// On a machine with flaky sockets, one of so many attempts to accept a connection fails. The connection waits for the next one.
 const ACCEPTS_PER_ERROR: u64 = 8;
 
 /// The listener of a machine.
@@ -238,7 +238,7 @@ impl env::Listener for Incoming {
 
     async fn accept(&mut self) -> io::Result<Stream> {
         self.attempts += 1;
-        if self.attempts.is_multiple_of(ACCEPTS_PER_ERROR) && self.env.shared.machine(self.env.machine).has_short_writes {
+        if self.attempts.is_multiple_of(ACCEPTS_PER_ERROR) && self.env.shared.machine(self.env.machine).has_flaky_sockets {
             return Err(io::Error::other("too many open files"));
         }
         let (stream, _) = self.listener.accept().await?;

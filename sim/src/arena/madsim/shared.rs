@@ -70,8 +70,8 @@ pub(super) struct Machine {
     pub(super) refusals: u64,
     /// True while the state machine works beside its node.
     pub(super) applies: bool,
-    /// True if its streams take only parts of some writes.
-    pub(super) has_short_writes: bool,
+    /// True if its streams take only parts of some writes, and its listener fails now and then.
+    pub(super) has_flaky_sockets: bool,
     /// True if its new streams take the handshake, and then stay full.
     pub(super) has_deaf_peers: bool,
     /// The name by which it has last dialled each machine.
@@ -91,7 +91,7 @@ impl Machine {
             garbled: 0,
             refusals: 0,
             applies: false,
-            has_short_writes: false,
+            has_flaky_sockets: false,
             has_deaf_peers: false,
             dialled: BTreeMap::new(),
         }

@@ -115,7 +115,7 @@ impl Stream {
     pub(super) fn new(inner: TcpStream, shared: Arc<Shared>, here: usize, there: usize, key: u64) -> Self {
         let end = Arc::new(End::new(shared.local_now(here)));
         shared.add_end(here, there, &end);
-        let writes = shared.machine(here).has_short_writes.then_some(0);
+        let writes = shared.machine(here).has_flaky_sockets.then_some(0);
         let room = shared.machine(here).has_deaf_peers.then_some(1);
         let mut stream = Self {
             inner,

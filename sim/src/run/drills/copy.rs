@@ -84,29 +84,34 @@ impl DiskCopy {
 
     /// Recovers the log as far as that is possible if the operation with this number fails.
     pub fn start_with_error(&mut self, failing: u64) {
-        self.stamp.boot += 1;
-        let (mut ops, mut number) = (Vec::new(), 0);
-        let mut wal = Wal::boot(self.options, BootNumber(self.stamp.boot), &mut ops);
-        while !ops.is_empty() {
-            let (op, what) = ops.remove(0);
+        let mut number = 0;
+        self.start_by(|copy, what| {
             number += 1;
-            let result = if number == failing { Err(DiskError::Io) } else { self.execute(&what) };
-            wal.disk_done(op, result, &mut ops);
-        }
+            Some(if number == failing { Err(DiskError::Io) } else { copy.execute(what) })
+        });
     }
 
     /// Recovers the log up to the change with this number, and cuts the power before that change is synced.
     pub fn start_until(&mut self, mut changes: u64, key: u64) {
+        self.start_by(|copy, what| {
+            (changes > 0).then(|| {
+                changes -= u64::from(matches!(what, DiskOp::Write { .. } | DiskOp::WriteSync { .. } | DiskOp::Rename { .. }));
+                if changes == 0 { copy.execute_unsynced(what) } else { copy.execute(what) }
+            })
+        });
+        self.disk.tear_unsynced(key);
+    }
+
+    /// Recovers the log for as long as `execute` has results.
+    fn start_by(&mut self, mut execute: impl FnMut(&mut Self, &DiskOp) -> Option<Result<DiskReply, DiskError>>) {
         self.stamp.boot += 1;
         let mut ops = Vec::new();
         let mut wal = Wal::boot(self.options, BootNumber(self.stamp.boot), &mut ops);
-        while changes > 0 && !ops.is_empty() {
+        while !ops.is_empty() {
             let (op, what) = ops.remove(0);
-            changes -= u64::from(matches!(what, DiskOp::Write { .. } | DiskOp::WriteSync { .. } | DiskOp::Rename { .. }));
-            let result = if changes == 0 { self.execute_unsynced(&what) } else { self.execute(&what) };
+            let Some(result) = execute(self, &what) else { return };
             wal.disk_done(op, result, &mut ops);
         }
-        self.disk.tear_unsynced(key);
     }
 
     /// Executes operations until the store has none left. Returns its last event.

@@ -447,7 +447,7 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
             WorldEvent::DiskTouched { node, touch, .. } => {
                 let leads = self.cluster.leader() == Some(node.0);
                 self.disks.touched(node.0, touch, leads, &mut self.marks);
-self.compaction.doubts(node.0);
+                self.compaction.doubts(node.0);
             }
             WorldEvent::DiskFaulted { node, fault, dealt, disk, .. } => {
                 self.disks.faulted(node.0, &fault, dealt, disk, &mut self.marks);
