@@ -42,11 +42,11 @@ impl Obligations {
         self.nodes.get_mut(usize::try_from(node.checked_sub(1)?).ok()?)
     }
 
-    /// Nodes with unanswered requests, and the number of these requests. If members are lost for ever, the answers to operators may
-    /// wait for them.
-    pub fn owed(&self, waits_for_lost: bool) -> impl Iterator<Item = (u64, u64)> + '_ {
-        let owes = move |debts: &Debts| debts.requests - if waits_for_lost { debts.patient } else { 0 };
-        (1..).zip(&self.nodes).map(move |(node, debts)| (node, owes(debts))).filter(|(_, owed)| *owed > 0)
+    /// Nodes with unanswered requests, and the number of these requests. `may_wait` is the number of a node's orders that
+    /// wait for members which are lost for ever.
+    pub fn owed(&self, may_wait: impl Fn(u64) -> u64) -> impl Iterator<Item = (u64, u64)> {
+        let owes = move |(node, debts): (u64, &Debts)| (node, debts.requests - debts.patient.min(may_wait(node)));
+        (1..).zip(&self.nodes).map(owes).filter(|(_, owed)| *owed > 0)
     }
 
     pub fn took_request(&mut self, node: u64, may_wait: bool) {
@@ -153,10 +153,10 @@ mod tests {
         let mut obligations = obligations();
         [1, 1, 3].into_iter().for_each(|node| obligations.took_request(node, false));
         obligations.answered(1, false);
-        assert_eq!(obligations.owed(false).collect::<Vec<_>>(), [(1, 1), (3, 1)]);
+        assert_eq!(obligations.owed(|_| 0).collect::<Vec<_>>(), [(1, 1), (3, 1)]);
         obligations.ended(3);
         assert!(obligations.follows(1).is_some() && obligations.follows(2).is_none());
         obligations.answered(1, false);
-        assert_eq!((obligations.owed(false).count(), obligations.follows(1)), (0, None));
+        assert_eq!((obligations.owed(|_| 0).count(), obligations.follows(1)), (0, None));
     }
 }

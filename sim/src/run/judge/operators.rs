@@ -1,11 +1,12 @@
 //! The orders of operators that nodes have taken, and what is due to their answers.
 //!
 //! A snapshot covers everything that its node had applied when it was asked for. A handover ends within the time that it was given,
-//! and never at a witness. The leader's log stands still meanwhile. Orders cannot be told apart, so each answer counts for the
-//! order that it fits best. The checks read events, so they find nothing in an arena that does not report requests.
+//! and never at a witness. The leader's log stands still meanwhile, and it leads no more once it has reported success. Orders cannot
+//! be told apart, so each answer counts for the order that it fits best. The checks read events, so they find nothing in an arena
+//! that does not report requests.
 //! Not here: orders that are never answered ([`super::obligations`]).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::message::{Body, Message};
@@ -23,6 +24,8 @@ pub(super) struct Operators {
     handovers: Vec<(u64, u64)>,
     /// Nodes that have been handing over since a time, in their present role.
     handing_over: BTreeMap<u64, u64>,
+    /// Nodes that have said that they have handed over, in their present role.
+    handed_over: BTreeSet<u64>,
     /// For each node, the last time at which it may send an operator to another leader.
     refuses_until_ns: BTreeMap<u64, u64>,
     /// The time that a leader needs to notice such an end.
@@ -38,6 +41,7 @@ impl Operators {
             snapshots: Vec::new(),
             handovers: Vec::new(),
             handing_over: BTreeMap::new(),
+            handed_over: BTreeSet::new(),
             refuses_until_ns: BTreeMap::new(),
             patience_ns,
             replicas: settings::replicas(plan),
@@ -95,7 +99,11 @@ impl Operators {
             Reply::HandedOver { to } if to.0 == node => {
                 return Some(Violation::new(Property::Liveness, format!("node {node} says that it has handed over to itself")));
             }
-            Reply::HandedOver { .. } | Reply::NotHandedOver(_) | Reply::Unknown => self.forget_handover(node),
+            Reply::HandedOver { .. } => {
+                self.handed_over.insert(node);
+                self.forget_handover(node);
+            }
+            Reply::NotHandedOver(_) | Reply::Unknown => self.forget_handover(node),
             Reply::Refused(why) => {
                 self.forget_handover(node);
                 // Other refusals answer late duplicates of clients, which bear the same name.
@@ -119,6 +127,7 @@ impl Operators {
     /// Notes that a node has another role.
     pub fn changed_role(&mut self, node: u64) {
         self.handing_over.remove(&node);
+        self.handed_over.remove(&node);
     }
 
     fn forget_handover(&mut self, node: u64) {
@@ -136,6 +145,9 @@ impl Operators {
         let found = match message.body {
             Body::TakeOver {} if self.is_witness(message.envelope.to.node.0) => {
                 format!("node {node} tells node {} to take over, which is a witness", message.envelope.to.node)
+            }
+            Body::Heartbeat { .. } if self.handed_over.contains(&node) => {
+                format!("node {node} has said that it has handed over, and leads on")
             }
             Body::Heartbeat { .. } if !self.handovers.is_empty() => {
                 let (_, until_ns) = self.handovers.iter().find(|(of, until_ns)| *of == node && *until_ns < at_ns)?;
@@ -155,7 +167,7 @@ impl Operators {
     pub fn ended(&mut self, node: u64) {
         self.snapshots.retain(|(of, _)| *of != node);
         self.lost_track(node);
-        self.handing_over.remove(&node);
+        self.changed_role(node);
     }
 }
 
@@ -201,6 +213,10 @@ mod tests {
         paused.lost_track(1);
         operators.answered(1, &Reply::Unknown);
         assert!(!sent(&paused, 2 * SECOND, 2, beat()) && !sent(&operators, 2 * SECOND, 2, beat()));
+        operators.answered(1, &Reply::HandedOver { to: NodeId(2) });
+        assert!(sent(&operators, 0, 2, beat()), "it leads on");
+        operators.changed_role(1);
+        assert!(!sent(&operators, 0, 2, beat()));
         assert!(!sent(&operators, 0, 3, Body::TakeOver {}) && sent(&operators, 0, 4, Body::TakeOver {}));
     }
 }

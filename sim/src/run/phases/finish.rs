@@ -71,6 +71,7 @@ pub struct Outcome {
 pub(in crate::run) fn facts<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>, commit_index_at_healing: u64) -> EndOfRun {
     let faults_stay = run.faults.any_in_force() || run.arena.node_ids().any(|node| run.is_damaged(node));
     let reign_ns = run.tenure.map_or(0, |tenure| run.arena.now() - tenure.since_ns);
+    let owed = run.judge.obligations.owed(|node| run.orders_that_may_wait(NodeId(node)));
     EndOfRun {
         leader: run.tenure.map(|tenure| tenure.leader),
         reign_ns: faults_stay.then_some(reign_ns),
@@ -78,7 +79,7 @@ pub(in crate::run) fn facts<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S,
         outside: run.arena.node_ids().filter(|node| !run.core.contains(node)).map(|node| node.0).collect(),
         committed_since_heal: run.commit_index() > commit_index_at_healing,
         unanswered: run.clients.iter().filter_map(|client| Some((client.id(), client.unanswered()?.0))).collect(),
-        owed: run.judge.obligations.owed(!run.lost.is_empty()).filter(|(node, _)| run.core.contains(&NodeId(*node))).collect(),
+        owed: owed.filter(|(node, _)| run.core.contains(&NodeId(*node))).collect(),
         replicas: replicas(run),
         elapsed_ns: run.arena.now().saturating_sub(run.healed_at_ns),
         election_timeout_ns: run.plan.engine.election_timeout.high.0,

@@ -134,6 +134,15 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         self.arena.node_ids().filter(leads).collect()
     }
 
+    /// The number of orders that a healed node need not answer. A change waits for its voters, and those outside the core may never come.
+    pub(in crate::run) fn orders_that_may_wait(&self, node: NodeId) -> u64 {
+        let waits = |process: &Node<S::Machine>| match process.core()?.role() {
+            Role::Leader(leader) => Some(leader.plan.as_ref()?.to.voters().iter().any(|voter| !self.core.contains(voter))),
+            _ => None,
+        };
+        if self.lost.is_empty() { u64::from(self.arena.with_process(node, waits).flatten() == Some(true)) } else { u64::MAX }
+    }
+
     /// True if a change leaves no quorum of intact disks. No progress could be demanded after it.
     fn relies_on_damage(&self, leader: NodeId, change: &Change) -> bool {
         let has_no_quorum = |next: Configuration| {
