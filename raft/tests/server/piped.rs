@@ -1,20 +1,22 @@
 //! A server whose connections are pipes in memory. A test chooses their capacity, so a writer waits until the test reads.
 
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use squall_raft::applier::StateMachine;
 use squall_raft::applier::kv::Kv;
 use squall_raft::message::{Body, Message};
 use squall_raft::node::Node;
 use squall_raft::process::{DiskError, DiskOp, DiskReply, Effect};
-use squall_raft::server::Server;
 use squall_raft::server::env::{Env, Listener};
 use squall_raft::server::files::Folder;
 use squall_raft::server::native::Native;
 use squall_raft::server::tap::Tap;
-use squall_raft::types::LocalTime;
+use squall_raft::server::{Server, ServerConfig};
+use squall_raft::types::{BootNumber, LocalTime};
 use tokio::io::DuplexStream;
 use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
@@ -71,7 +73,7 @@ impl Clock {
 /// Like [`start`], with a clock that the test controls.
 pub async fn start_on_a_clock(setup: &Setup, folder: &Path, pipe_bytes: usize) -> (Server<Kv, Piped>, Outside, Clock) {
     let (clock, shown) = watch::channel(0);
-    let (server, outside) = start_with(setup, folder, pipe_bytes, Some(shown)).await;
+    let (server, outside) = start_with(|boot| setup.config(boot), folder, pipe_bytes, Some(shown)).await;
     (server, outside, Clock(clock))
 }
 
@@ -85,15 +87,16 @@ pub fn for_a_client(pipe_bytes: usize) -> (Piped, mpsc::UnboundedReceiver<Duplex
 
 /// Starts a server. On a single-threaded runtime, none of its tasks has run yet on return.
 pub async fn start(setup: &Setup, folder: &Path, pipe_bytes: usize) -> (Server<Kv, Piped>, Outside) {
-    start_with(setup, folder, pipe_bytes, None).await
+    start_with(|boot| setup.config(boot), folder, pipe_bytes, None).await
 }
 
-async fn start_with(
-    setup: &Setup,
+/// Starts a server with any state machine.
+pub async fn start_with<S: StateMachine + Send + 'static>(
+    config: impl FnOnce(BootNumber) -> ServerConfig<S>,
     folder: &Path,
     pipe_bytes: usize,
     clock: Option<watch::Receiver<u64>>,
-) -> (Server<Kv, Piped>, Outside) {
+) -> (Server<S, Piped>, Outside) {
     let Folder { boot, files } = Folder::open(&folder.join("node")).expect("a folder that nobody uses");
     let (dials, dialled) = mpsc::unbounded_channel();
     let (listener, knocks) = mpsc::unbounded_channel();
@@ -102,7 +105,7 @@ async fn start_with(
     let disk_fails = Arc::new(AtomicBool::new(false));
     let env =
         Piped { native: Native::new(files), pipe_bytes, dialled: dials, clock, disk_fails: Arc::clone(&disk_fails), knocked };
-    let server = Server::start(env, setup.config(boot), Heartbeats(Arc::clone(&heartbeats))).await.expect("a start");
+    let server = Server::start(env, config(boot), Heartbeats(Arc::clone(&heartbeats))).await.expect("a start");
     (server, Outside { pipe_bytes, dialled, listener, heartbeats, disk_fails })
 }
 
@@ -151,6 +154,10 @@ impl Env for Piped {
         self.native.spawn(future)
     }
 
+    fn work(&self, commands: Range<u64>, work: impl FnOnce() + Send + 'static) {
+        self.native.work(commands, work);
+    }
+
     async fn listen(&self, _address: &str) -> io::Result<Knocks> {
         self.knocked.lock().expect("no test panics here").take().ok_or_else(|| io::ErrorKind::AddrInUse.into())
     }
@@ -176,8 +183,8 @@ impl Env for Piped {
 /// Counts heartbeats that the node has sent.
 struct Heartbeats(Arc<AtomicU64>);
 
-impl Tap<Kv> for Heartbeats {
-    fn effect(&mut self, _now: LocalTime, effect: &Effect<Node<Kv>>) {
+impl<S: StateMachine> Tap<S> for Heartbeats {
+    fn effect(&mut self, _now: LocalTime, effect: &Effect<Node<S>>) {
         if matches!(effect, Effect::Send { message: Message { body: Body::Heartbeat { .. }, .. }, .. }) {
             self.0.fetch_add(1, Ordering::SeqCst);
         }

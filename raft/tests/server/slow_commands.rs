@@ -5,17 +5,20 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use squall_raft::applier::StateMachine;
 use squall_raft::core::Core;
 use squall_raft::node::NodeConfig;
 use squall_raft::node::request::{Refused, Reply, Request};
+use squall_raft::server::codec::{self, Incoming};
 use squall_raft::server::files::Folder;
 use squall_raft::server::native::Native;
 use squall_raft::server::{Server, ServerConfig};
-use squall_raft::types::LogIndex;
+use squall_raft::types::{BootNumber, LogIndex};
 
-use crate::setup::{Setup, client_env, connect, folder, in_time, no_task_is_left, register, until};
+use crate::piped;
+use crate::raw::{Raw, hello, hello_bytes, request_bytes};
+use crate::setup::{HOUR, Setup, client_env, connect, folder, in_time, no_task_is_left, register, until};
 
 /// The number of applied commands. The command `wait` tells the test that it has begun, and waits for it.
 #[derive(Clone)]
@@ -44,15 +47,22 @@ impl StateMachine for Slow {
     }
 }
 
-/// A server, and the test's ends of the channels: the command has begun, and it may end.
-async fn start(folder: &Path) -> (Server<Slow, Native>, Receiver<()>, SyncSender<()>) {
-    let Folder { boot, files } = Folder::open(&folder.join("node")).expect("a folder");
+/// A state machine, and the test's ends of the channels: the command has begun, and it may end.
+fn slow() -> (Slow, Receiver<()>, SyncSender<()>) {
     let (begun, has_begun) = sync_channel(1);
     let (end, may_end) = sync_channel(1);
-    let ServerConfig { node, listen, peers, limits, .. } = Setup::single().config(boot);
-    let machine = Slow { applied: 0, begun, may_end: Arc::new(Mutex::new(may_end)) };
-    let config = ServerConfig { node: NodeConfig { raft: node.raft, machine }, boot, listen, peers, limits };
-    (Server::start(Native::new(files), config, ()).await.expect("a start"), has_begun, end)
+    (Slow { applied: 0, begun, may_end: Arc::new(Mutex::new(may_end)) }, has_begun, end)
+}
+
+fn config(setup: &Setup, boot: BootNumber, machine: Slow) -> ServerConfig<Slow> {
+    let ServerConfig { node, listen, peers, limits, .. } = setup.config(boot);
+    ServerConfig { node: NodeConfig { raft: node.raft, machine }, boot, listen, peers, limits }
+}
+
+async fn start(folder: &Path) -> (Server<Slow, Native>, Receiver<()>, SyncSender<()>) {
+    let Folder { boot, files } = Folder::open(&folder.join("node")).expect("a folder");
+    let (machine, has_begun, end) = slow();
+    (Server::start(Native::new(files), config(&Setup::single(), boot, machine), ()).await.expect("a start"), has_begun, end)
 }
 
 async fn begins(has_begun: Receiver<()>) {
@@ -110,4 +120,33 @@ async fn a_server_goes_on_while_a_command_takes_its_time() {
     end.send(()).expect("the command waits");
     assert_eq!(in_time("a shutdown", shutdown).await.expect("no panic").tasks_left, 0);
     no_task_is_left().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_that_reads_nothing_does_not_keep_the_state_machine() {
+    let mut setup = Setup::single();
+    setup.limits.write_ns = HOUR;
+    let (machine, has_begun, end) = slow();
+    let (server, outside) = piped::start_with(|boot| config(&setup, boot, machine), &folder("deaf-in-line"), 1, None).await;
+    until("a leader", || server.look(|node| node.core().is_some_and(|core| core.commit_index() > LogIndex(0)))).await;
+    let Reply::Registered { session } = server.call(Request::Register).await else { panic!("found no session, expected one") };
+    let command = |sequence, command| server.call(Request::Command { session, sequence, first_outstanding: 1, command });
+
+    // The client's query waits for the slow command, and the answer to its ping waits for the client.
+    let mut deaf = Raw::on(outside.dial());
+    let gets_in_line = async {
+        begins(has_begun).await;
+        deaf.say(&hello_bytes(&hello(None))).await;
+        assert!(matches!(deaf.hear().await, Some(Incoming::Hello(_))));
+        let mut bytes = BytesMut::from(&request_bytes(1, &Request::LocalQuery { query: Bytes::new() })[..]);
+        codec::encode_ping(&mut bytes);
+        deaf.say(&bytes).await;
+        until("the handshake and an answer to the ping", || server.stats().frames_sent == 2).await;
+        end.send(()).expect("the command waits");
+    };
+    tokio::join!(command(1, Bytes::from_static(b"wait")), gets_in_line);
+
+    assert!(matches!(in_time("the next command", command(2, Bytes::new())).await, Reply::Applied { .. }));
+    assert!(matches!(deaf.hear().await, Some(Incoming::Ping)));
+    assert!(matches!(deaf.hear().await, Some(Incoming::Reply { id: 1, reply: Reply::Answered { .. } })));
 }
