@@ -17,7 +17,7 @@ use squall_raft::store::snapshot::{SnapshotFault, file_name};
 use squall_raft::types::{LogId, LogIndex, NodeId};
 
 use super::clients::subject::Subject;
-use super::drills::forgeries;
+use super::drills::{forgeries, rehearsals};
 use super::{Run, settings};
 use crate::arena::Arena;
 use crate::disk::{Disk, Stamp};
@@ -28,7 +28,7 @@ const EVENTS_MIN: u64 = 256;
 /// Further events for each entry in the log, so that audits take the same share of a run with a long log.
 const EVENTS_PER_ENTRY: u64 = 8;
 
-/// One of so many turns has a drill with forged messages. The number is odd, so that leaders and others get theirs.
+/// One of so many turns has drills with copies of the core. The number is odd, so that leaders and others get theirs.
 const TURNS_PER_DRILL: u64 = 11;
 
 /// The next turn.
@@ -55,7 +55,10 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         if self.arena.events() >= self.audit_turn.due {
             let node = self.take_audit_turn();
             nodes.push(node);
-            self.drill_forgeries(NodeId(node));
+            if self.audit_turn.number.is_multiple_of(TURNS_PER_DRILL) {
+                self.drill_forgeries(NodeId(node));
+                self.rehearse(NodeId(node));
+            }
         }
         nodes.dedup();
         for node in nodes.into_iter().map(NodeId) {
@@ -69,14 +72,29 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         }
     }
 
-    /// Perhaps lets a copy of the core whose turn it is hear forged messages.
+    /// Lets a copy of a node's core hear forged messages.
     fn drill_forgeries(&mut self, node: NodeId) {
-        let Some(now) = self.arena.local_now(node).filter(|_| self.audit_turn.number.is_multiple_of(TURNS_PER_DRILL)) else {
-            return;
-        };
+        let Some(now) = self.arena.local_now(node) else { return };
         let drill = |process: &Node<S::Machine>| forgeries::judge(process.core()?, settings::cluster(&self.plan), now).err();
         if let Some(error) = self.arena.with_process(node, drill).flatten() {
             self.judge.violation.get_or_insert_with(|| Violation::new(Property::ElectionSafety, format!("node {node}: {error}")));
+        }
+    }
+
+    /// Lets copies of a node's core meet what could happen next.
+    fn rehearse(&mut self, node: NodeId) {
+        let Some(now) = self.arena.local_now(node) else { return };
+        let facts = rehearsals::Facts {
+            cluster: settings::cluster(&self.plan),
+            now,
+            incarnation: self.judge.incarnation(node.0),
+            timeout_ns: self.plan.engine.election_timeout.high.0,
+            check_quorum: self.plan.engine.check_quorum,
+        };
+        let drill = |process: &Node<S::Machine>| rehearsals::judge(process.core()?, facts).err();
+        if let Some(error) = self.arena.with_process(node, drill).flatten() {
+            let found = format!("in a drill, a copy of node {node} {error}");
+            self.judge.violation.get_or_insert_with(|| Violation::new(Property::ElectionSafety, found));
         }
     }
 
@@ -90,6 +108,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             let (lost, doubts_members) = self.arena.with_process(node, damage).flatten().unwrap_or_default();
             let overlooked = self.judge.damage.started(node.0, lost, doubts_members);
             self.judge.found(overlooked);
+            self.rehearse(node);
         }
         if let Observation::MembersChanged { index, .. } = observation
             && let Some(id) = self.arena.with_process(node, |process| entry_with_members(process.core()?, index)).flatten()
@@ -211,7 +230,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 }
 
 /// The entries whose payloads a node has lost.
-fn lost_entries(core: &Core) -> Vec<LogId> {
+pub(super) fn lost_entries(core: &Core) -> Vec<LogId> {
     std::iter::successors(core.log().lost_behind(LogIndex(0)), |id| core.log().lost_behind(id.index)).collect()
 }
 

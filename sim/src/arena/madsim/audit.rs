@@ -76,6 +76,14 @@ pub(super) fn rest(node: NodeId, new: u64, tasks: usize, nodes: usize) -> Option
     })
 }
 
+/// Judges the time that comes with an input. Leases rely on it, and a wrong one shows only after a long pause.
+pub(super) fn time(node: NodeId, given: LocalTime, clock: LocalTime) -> Option<Box<Violation>> {
+    (given != clock).then(|| {
+        let found = format!("found an input of node {node} with the time {} ns, and its clock shows {} ns", given.0, clock.0);
+        Violation::new(Property::Transport, found)
+    })
+}
+
 /// Judges a connection that a node closes because nothing came over it for `silent_ns`. `heard` is the time of the peer's
 /// last message. A message may have arrived together with the handshake, shortly after the measurement began. So only one
 /// within the second half of the silence counts.

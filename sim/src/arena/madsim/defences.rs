@@ -12,7 +12,7 @@ use squall_checkers::violation::{Property, Violation};
 use squall_raft::applier::StateMachine;
 use squall_raft::node::request::Request;
 use squall_raft::server::Server;
-use squall_raft::server::client::{Client, Options};
+use squall_raft::server::client::{Client, Options, Unanswered};
 use squall_raft::server::dialling::Trouble;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
@@ -55,7 +55,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         };
         let received = visitors::all(&host.config.raft, &limits, peer).into_iter().try_for_each(receive);
         let paused = || self.pause_briefly(at, limits.session_idle_ns).and_then(|()| self.fall_silent(at));
-        let what = received.and_then(|()| self.be_mistaken(at)).and_then(|()| paused()).err()?;
+        let what = received.and_then(|()| self.be_mistaken(at)).and_then(|()| self.withdraw(at)).and_then(|()| paused()).err()?;
         Some(Violation::new(Property::Transport, format!("after the run, node {} {what}", host.id)))
     }
 
@@ -101,6 +101,22 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             if !matches!(trouble, Some(Trouble::Stranger { .. })) {
                 return Err(format!("greets a client that means another member, which reports {trouble:?}"));
             }
+        }
+        Ok(())
+    }
+
+    /// Lets a request run out of time while its client connects. The client says that it was never sent, and must keep to that.
+    fn withdraw(&self, at: usize) -> Result<(), String> {
+        let (env, options) =
+            (env::SimEnv::of_clients(&self.shared, self.hosts.len()), gateway::options(at, &self.hosts[at].config.raft));
+        let answer = self.as_client(async move {
+            let client = Client::new(env, options);
+            let answer = client.ask(visitors::WITHDRAWN, 1).await;
+            madsim::time::sleep(Duration::from_nanos(SLACK_NS)).await;
+            answer
+        });
+        if answer == Err(Unanswered::NeverSent) && self.shared.machine(at).took_withdrawn {
+            return Err("gets a request that its client has reported as never sent".to_owned());
         }
         Ok(())
     }

@@ -68,6 +68,8 @@ pub(super) struct Machine {
     pub(super) garbled: u64,
     /// Answers `Busy` of all its nodes that no client has got for a command yet.
     pub(super) refusals: u64,
+    /// True if a node has taken a request that its client had withdrawn.
+    pub(super) took_withdrawn: bool,
     /// True while the state machine works beside its node.
     pub(super) applies: bool,
     /// True if its streams take only parts of some writes, and its listener fails now and then.
@@ -90,6 +92,7 @@ impl Machine {
             entropy_draws: 0,
             garbled: 0,
             refusals: 0,
+            took_withdrawn: false,
             applies: false,
             has_flaky_sockets: false,
             has_deaf_peers: false,

@@ -1,4 +1,4 @@
-//! Records the inputs and effects of a node in the journal, and judges why its driver gives connections up.
+//! Records the inputs and effects of a node in the journal, and judges the driver's times and reasons to close a connection.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use squall_raft::types::{LocalTime, NodeId};
 
 use super::journal::Entry;
 use super::shared::Shared;
+use super::visitors::WITHDRAWN;
 use super::{audit, wire};
 
 /// Observes one boot of a node.
@@ -40,6 +41,9 @@ impl Scribe {
 impl<M: StateMachine> Tap<M> for Scribe {
     fn input(&mut self, now: LocalTime, input: &Input<Node<M>>) {
         self.now_ns = Some(self.shared.now_ns());
+        if let Some(violation) = audit::time(self.node, now, self.shared.local_now(self.machine)) {
+            self.shared.write(Entry::Violated(violation));
+        }
         match input {
             Input::Message { from, message } => {
                 self.heard.insert(*from, now);
@@ -51,6 +55,7 @@ impl<M: StateMachine> Tap<M> for Scribe {
                 let verdict = self.shared.machine(self.machine).orders.report(self.node, *op, result);
                 self.shared.judge(verdict);
             }
+            Input::Request { request, .. } if *request == WITHDRAWN => self.shared.machine(self.machine).took_withdrawn = true,
             // Requests are recorded when clients send them.
             Input::Request { .. } | Input::Requests(_) => {}
         }

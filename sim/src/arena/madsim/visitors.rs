@@ -18,6 +18,9 @@ pub(super) const TERM: Term = Term(1 << 20);
 /// A node that no cluster has.
 pub(super) const UNKNOWN: NodeId = NodeId(999);
 
+/// A request that its client gives up before it is sent. Nobody else makes it.
+pub(super) const WITHDRAWN: Request = Request::HandOver { to: Some(UNKNOWN), within_ns: 1 };
+
 /// One connection.
 pub(super) struct Visitor {
     /// A description for reports.

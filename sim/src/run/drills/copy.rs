@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use squall_raft::entry::Persist;
 use squall_raft::process::{DiskError, DiskOp, DiskReply, FileName, OpId};
+use squall_raft::store::names::reserve_name;
 use squall_raft::store::wal::Wal;
 use squall_raft::store::{Options, Recovered, StoreError, StoreEvent};
 use squall_raft::types::{BootNumber, IoId};
@@ -100,6 +101,16 @@ impl DiskCopy {
             })
         });
         self.disk.tear_unsynced(key);
+    }
+
+    /// Recovers the log until it makes a file. Returns whether the room that was set aside is still taken then.
+    pub fn writes_beside_reserve(mut self) -> bool {
+        let mut makes_file = false;
+        self.start_by(|copy, what| {
+            makes_file = matches!(what, DiskOp::Create { .. });
+            (!makes_file).then(|| copy.execute(what))
+        });
+        makes_file && self.disk.names().any(|file| *file == reserve_name())
     }
 
     /// Recovers the log for as long as `execute` has results.

@@ -6,7 +6,7 @@
 //!        +-> revive: the same state in a new cluster
 //! ```
 //!
-//! Copies of running nodes' disks lose power, too (`outages`). In every run, copies of their cores hear `forgeries`.
+//! Copies of running nodes' disks lose power, too (`outages`). In every run, copies of their cores hear `forgeries` and hold `rehearsals`.
 //! The nodes notice nothing of it, and it is no part of the trace.
 //! Not here: faults of running nodes ([`super::faults`]). Read next: `copy`, `repair`, `mishaps`, `revival`, `outages`.
 
@@ -14,6 +14,7 @@ mod copy;
 pub(super) mod forgeries;
 mod mishaps;
 mod outages;
+pub(super) mod rehearsals;
 mod repair;
 mod revival;
 
@@ -89,6 +90,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 fn drill(crashed: &DiskCopy, key: u64) -> Result<(), String> {
     let Some(repaired) = repair::judge(crashed.clone())? else { return Ok(()) };
     if crashed.disk.is_intact() {
+        if crashed.clone().writes_beside_reserve() {
+            return Err("a start makes a file before it takes the room that was set aside, so a full disk would stop it".into());
+        }
         let mut disk = crashed.clone();
         disk.disk.tear_unsynced(key);
         interrupt_starts(disk.clone(), key).map_err(|error| format!("after starts that failed or lost power, {error}"))?;

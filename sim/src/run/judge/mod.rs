@@ -212,6 +212,12 @@ impl Judge {
         }
     }
 
+    /// The incarnation in which a node began with its present disk.
+    #[inline]
+    pub(in crate::run) fn incarnation(&self, node: u64) -> Incarnation {
+        self.lives.get(position(node)).copied().unwrap_or_default()
+    }
+
     /// The longest time that leaders can have counted together, one after the other.
     pub(in crate::run) fn led_ns_max(&self, now_ns: u64) -> u64 {
         let (rate_ppm, jumps_ns) = self.clocks;
@@ -247,7 +253,7 @@ impl Judge {
     /// Judges the name under which a node speaks. It has lost all promises of its earlier incarnations.
     #[inline]
     fn speaks_as(&mut self, node: u64, message: &Message) {
-        let (said, present) = (message.envelope.from.incarnation, self.lives.get(position(node)).copied().unwrap_or_default());
+        let (said, present) = (message.envelope.from.incarnation, self.incarnation(node));
         if said < present && self.violation.is_none() {
             let found =
                 format!("node {node} speaks as its incarnation {said}, and began incarnation {present} with an empty disk");

@@ -1,0 +1,288 @@
+//! A drill of Raft's rules: a copy of a node's core meets what could happen next, and must react as the rules say.
+//!
+//! Most broken rules do harm only if a rare state meets a rare message. The run supplies the state, and the drill the message.
+//!
+//! | the copy meets | it must |
+//! | --- | --- |
+//! | requests of an earlier term | answer each with its own term |
+//! | candidates with all kinds of logs, when no leader is alive | vote for those whose last entry is not older than its own |
+//! | a new leader | follow it, refuse other candidates, and take over on its order or ask it for damaged entries |
+//! | an election timeout | campaign only by members that name its present incarnation |
+//! | as a candidate: late and repeated grants of members that are no quorum | not get further |
+//! | as a leader: answers of all members that are no quorum | commit nothing new, serve no read, hand over to no other one, and step down |
+//!
+//! Not here: messages that no honest member sends ([`super::forgeries`]).
+
+use bytes::Bytes;
+use squall_raft::core::role::Role;
+use squall_raft::core::{Core, Effect, Input, Proposal};
+use squall_raft::entry::Entries;
+use squall_raft::message::{Body, Envelope, Message};
+use squall_raft::observation::Observation;
+use squall_raft::process::RequestId;
+use squall_raft::types::{ClusterId, Incarnation, LocalTime, LogId, LogIndex, NodeId, Peer, Term};
+
+use crate::run::audits::lost_entries;
+use crate::run::phases::clique::holds_quorum;
+
+/// No real request has this number.
+const TICKET: RequestId = RequestId(u64::MAX);
+
+const HEARTBEAT: Body = Body::Heartbeat { commit: LogIndex(0) };
+
+/// The facts about a node that its core does not show.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::run) struct Facts {
+    pub cluster: ClusterId,
+    pub now: LocalTime,
+    /// The incarnation in which the node began with its present disk.
+    pub incarnation: Incarnation,
+    /// The longest election timeout.
+    pub timeout_ns: u64,
+    pub check_quorum: bool,
+}
+
+/// Holds all rehearsals that fit the role of a core.
+pub(in crate::run) fn judge(core: &Core, facts: Facts) -> Result<(), String> {
+    let (me, members) = (core.identity().0, core.membership());
+    let voters: Vec<NodeId> = members.members().into_iter().filter(|node| *node != me && members.is_voter(*node)).collect();
+    let copy = || Rehearsal { core: core.clone(), facts, me };
+    if matches!(core.role(), Role::Leader(_)) {
+        return copy().lead_too_few();
+    }
+    copy().campaign_among_too_few()?;
+    let (Some(one), Some(other)) = (voters.first().copied(), voters.last().copied()) else { return Ok(()) };
+    let mut rehearsal = copy();
+    rehearsal.hear_earlier_term(one)?;
+    rehearsal.vote(one)?;
+    copy().follow(one, other)
+}
+
+/// A copy of a core, with a clock of its own.
+#[derive(Clone)]
+struct Rehearsal {
+    core: Core,
+    facts: Facts,
+    me: NodeId,
+}
+
+impl Rehearsal {
+    fn handle(&mut self, input: Input) -> Vec<Effect> {
+        let mut effects = Vec::new();
+        self.core.handle(self.facts.now, input, &mut effects);
+        effects
+    }
+
+    fn wait_for_deadline(&mut self) -> Vec<Effect> {
+        self.facts.now = self.facts.now.max(self.core.deadline());
+        self.handle(Input::Timer)
+    }
+
+    /// Delivers a message of the first round.
+    fn hear(&mut self, sender: NodeId, term: Term, body: Body) -> Vec<Effect> {
+        let from = Peer { node: sender, incarnation: self.core.membership().incarnation(sender) };
+        let to = Peer { node: self.me, incarnation: self.facts.incarnation };
+        let envelope = Envelope { cluster: self.facts.cluster, from, to, term, round: 1, ..Envelope::default() };
+        self.handle(Input::Message { from: sender, message: Message { envelope, body } })
+    }
+
+    /// Delivers a message, and returns those that go back.
+    fn ask(&mut self, sender: NodeId, term: Term, body: Body) -> Vec<Message> {
+        let answer = |effect| match effect {
+            Effect::Send { message, .. } if message.envelope.to.node == sender => Some(message),
+            _ => None,
+        };
+        self.hear(sender, term, body).into_iter().filter_map(answer).collect()
+    }
+
+    /// Asks for a pre-vote and a vote in new terms. Returns which of them are granted.
+    fn campaign(&mut self, candidate: NodeId, last: LogId) -> [bool; 2] {
+        let term = self.term().next();
+        let requests = [(term, Body::RequestPreVote { proposed: term.next(), last }), (term.next(), Body::RequestVote { last })];
+        requests.map(|(term, body)| {
+            let grants =
+                |answer: &Message| matches!(answer.body, Body::PreVote { granted: true, .. } | Body::Vote { granted: true });
+            self.ask(candidate, term, body).iter().any(grants)
+        })
+    }
+
+    const fn term(&self) -> Term {
+        self.core.hard_state().term
+    }
+
+    fn is_follower(&self) -> bool {
+        matches!(self.core.role(), Role::Follower(_))
+    }
+
+    fn hear_earlier_term(&mut self, sender: NodeId) -> Result<(), String> {
+        let (term, last) = (self.term(), LogId::default());
+        let Some(earlier) = term.0.checked_sub(1).filter(|earlier| *earlier > 0).map(Term) else { return Ok(()) };
+        let append = Body::Append { prev: last, entries: Entries::default(), commit: LogIndex(0) };
+        for body in [Body::RequestPreVote { proposed: term, last }, Body::RequestVote { last }, HEARTBEAT, append] {
+            let kind = body.kind();
+            if !self.ask(sender, earlier, body).iter().any(|answer| answer.envelope.term == term) {
+                return Err(format!("does not tell its term to the sender of a {kind} of an earlier one"));
+            }
+        }
+        Ok(())
+    }
+
+    fn vote(&mut self, candidate: NodeId) -> Result<(), String> {
+        self.facts.now = self.facts.now.plus_ns(self.facts.timeout_ns);
+        let own = self.core.log().last();
+        let (term, index) = (own.term.0, own.index.0);
+        let ends = [(term, index), (term + 1, 1), (term, index.saturating_sub(1)), (term.saturating_sub(1), index + 1)];
+        for (term, index) in ends.into_iter().filter(|(term, index)| (*term == 0) == (*index == 0)) {
+            let (last, is_due) = (LogId { term: Term(term), index: LogIndex(index) }, (term, index) >= (own.term.0, own.index.0));
+            if self.campaign(candidate, last) != [is_due; 2] {
+                let does = if is_due { "refuses" } else { "supports" };
+                return Err(format!("{does} a candidate whose log ends at {last}, and its own ends at {own}"));
+            }
+        }
+        Ok(())
+    }
+
+    fn follow(&mut self, leader: NodeId, other: NodeId) -> Result<(), String> {
+        // A follower may know the leader of its term already.
+        let term = if self.is_follower() || self.term() == Term(0) { self.term().next() } else { self.term() };
+        if self.ask(leader, term, HEARTBEAT).is_empty() || self.core.leader() != Some(leader) {
+            return Err("does not follow a new leader that it hears".to_owned());
+        }
+        if other != leader && self.campaign(other, self.core.log().last()) != [false; 2] {
+            return Err("supports a candidate, and has just heard its leader".to_owned());
+        }
+        if self.core.log().is_damaged() {
+            return self.seek_in_vain(leader);
+        }
+        let is_voter = self.core.membership().is_voter(self.me);
+        let mut left_alone = self.clone();
+        left_alone.wait_for_deadline();
+        self.hear(leader, term, Body::TakeOver {});
+        if is_voter && !left_alone.is_follower() && self.is_follower() {
+            return Err("does not take over from a new leader, and would campaign after a timeout".to_owned());
+        }
+        Ok(())
+    }
+
+    /// The leader's heartbeats arrive, and its answers with the damaged entries do not.
+    fn seek_in_vain(&mut self, leader: NodeId) -> Result<(), String> {
+        for _ in lost_entries(&self.core) {
+            self.facts.now = self.facts.now.plus_ns(self.facts.timeout_ns);
+            if !self.ask(leader, self.term(), HEARTBEAT).iter().any(|sent| matches!(sent.body, Body::RequestEntries { .. })) {
+                return Err("does not ask its leader for its damaged entries again".to_owned());
+            }
+        }
+        Ok(())
+    }
+
+    /// As many members as are no quorum, this node first, and another one that would complete it. `None` if it needs nobody.
+    fn too_few(&self) -> Option<(Vec<NodeId>, NodeId)> {
+        let members = self.core.membership();
+        let mut others = members.members();
+        others.retain(|node| *node != self.me);
+        // Two sets of voters have several kinds of such groups.
+        if self.term().0.is_multiple_of(2) {
+            others.reverse();
+        }
+        let (mut heard, mut silent) = (vec![self.me], None);
+        for node in others {
+            heard.push(node);
+            if holds_quorum(members, &heard) {
+                silent = heard.pop();
+            }
+        }
+        silent.filter(|_| !holds_quorum(members, &heard)).map(|silent| (heard, silent))
+    }
+
+    fn campaign_among_too_few(&mut self) -> Result<(), String> {
+        let mut effects = self.wait_for_deadline();
+        let members = self.core.membership();
+        if self.is_follower() {
+            return Ok(());
+        }
+        if members.contains(self.me) && members.incarnation(self.me) < self.facts.incarnation {
+            return Err("campaigns by members that name an earlier incarnation of it".to_owned());
+        }
+        // A candidate may have earlier grants, and go on with them.
+        let is_new = effects.iter().any(|effect| matches!(effect, Effect::Observe(Observation::RoleChanged { .. })));
+        let Some((heard, silent)) = self.too_few().filter(|_| is_new) else { return Ok(()) };
+        if matches!(self.core.role(), Role::PreCandidate(_)) {
+            let term = self.term();
+            let grant = |proposed| Body::PreVote { proposed, granted: true };
+            self.grant_twice(&heard, &grant(term.next()));
+            self.hear(silent, term, grant(term));
+            if self.term() > term {
+                return Err(format!("campaigns with the pre-votes of only the nodes {heard:?}"));
+            }
+            effects = self.hear(silent, term, grant(term.next()));
+        }
+        for effect in effects {
+            if let Effect::Persist { id, .. } = effect {
+                self.handle(Input::Durable(id));
+            }
+        }
+        let (term, vote) = (self.term(), Body::Vote { granted: true });
+        self.grant_twice(&heard, &vote);
+        self.hear(silent, Term(term.0.saturating_sub(1)), vote);
+        self.hear(silent, term, Body::PreVote { proposed: term.next(), granted: true });
+        self.hear(silent, term, Body::Vote { granted: false });
+        match self.core.role() {
+            Role::Leader(_) => Err(format!("leads with the votes of only the nodes {heard:?}")),
+            _ => Ok(()),
+        }
+    }
+
+    fn grant_twice(&mut self, heard: &[NodeId], grant: &Body) {
+        let term = self.term();
+        for node in heard[1..].repeat(2) {
+            self.hear(node, term, grant.clone());
+        }
+    }
+
+    fn lead_too_few(&mut self) -> Result<(), String> {
+        let members = self.core.membership().clone();
+        let Some((heard, silent)) = self.too_few() else { return Ok(()) };
+        let (before, until) = (self.core.log().last().index, self.facts.now.plus_ns(2 * self.facts.timeout_ns));
+        let proposal = Proposal { ticket: TICKET, command: Bytes::new(), may_forward: false };
+        let mut effects = self.handle(Input::Propose(proposal.into()));
+        effects.extend(self.handle(Input::Read { ticket: TICKET }));
+        let lacks_entry = self.core.log().last().index > before;
+        effects.extend(self.handle(Input::HandOver { ticket: TICKET, to: Some(silent), within_ns: self.facts.timeout_ns }));
+        // Earlier acknowledgements may complete a step of a change. Then other quorums count.
+        while *self.core.membership() == members && !self.is_follower() {
+            if self.core.commit_index() > before {
+                return Err(format!("commits an entry that only the nodes {heard:?} have"));
+            }
+            match effects.pop() {
+                Some(Effect::ReadReady { ticket: TICKET, .. }) => {
+                    return Err(format!("serves a read that only the nodes {heard:?} have confirmed"));
+                }
+                Some(Effect::Persist { id, .. }) => effects.extend(self.handle(Input::Durable(id))),
+                Some(Effect::Send { message, .. }) if heard.contains(&message.envelope.to.node) => {
+                    effects.extend(self.acknowledge(&message));
+                }
+                Some(Effect::Send { message: Message { body: Body::TakeOver {}, .. }, .. }) if lacks_entry => {
+                    return Err("hands over to a node that has not acknowledged its last entry".to_owned());
+                }
+                Some(_) => {}
+                None if self.facts.now < until => effects = self.wait_for_deadline(),
+                None if self.facts.check_quorum => return Err(format!("leads on, and hears only the nodes {heard:?}")),
+                None => break,
+            }
+        }
+        Ok(())
+    }
+
+    /// Answers as a follower that has everything which it was sent.
+    fn acknowledge(&mut self, Message { envelope, body }: &Message) -> Vec<Effect> {
+        let body = match body {
+            Body::Append { prev, entries, .. } => {
+                Body::Appended { matched: entries.last().map_or(prev.index, |last| last.id.index) }
+            }
+            Body::Heartbeat { commit } => Body::HeartbeatAck { tail: *commit, matched: *commit },
+            _ => return Vec::new(),
+        };
+        let envelope = Envelope { from: envelope.to, to: envelope.from, ..*envelope };
+        self.handle(Input::Message { from: envelope.from.node, message: Message { envelope, body } })
+    }
+}
