@@ -92,10 +92,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             check_quorum: self.plan.engine.check_quorum,
         };
         let drill = |process: &Node<S::Machine>| rehearsals::judge(process.core()?, facts).err();
-        if let Some(error) = self.arena.with_process(node, drill).flatten() {
-            let found = format!("in a drill, a copy of node {node} {error}");
-            self.judge.violation.get_or_insert_with(|| Violation::new(Property::ElectionSafety, found));
-        }
+        let broken = self.arena.with_process(node, drill).flatten();
+        self.judge.found(broken);
     }
 
     /// Judges what must hold at the instant of an event.

@@ -14,6 +14,8 @@
 //! Not here: messages that no honest member sends ([`super::forgeries`]).
 
 use bytes::Bytes;
+use squall_checkers::violation::Property::{AcknowledgedDurable, ElectionSafety, LeaderCompleteness, Linearizability, Liveness};
+use squall_checkers::violation::{Property, Verdict, Violation};
 use squall_raft::core::role::Role;
 use squall_raft::core::{Core, Effect, Input, Proposal};
 use squall_raft::entry::Entries;
@@ -43,7 +45,7 @@ pub(in crate::run) struct Facts {
 }
 
 /// Holds all rehearsals that fit the role of a core.
-pub(in crate::run) fn judge(core: &Core, facts: Facts) -> Result<(), String> {
+pub(in crate::run) fn judge(core: &Core, facts: Facts) -> Verdict {
     let (me, members) = (core.identity().0, core.membership());
     let voters: Vec<NodeId> = members.members().into_iter().filter(|node| *node != me && members.is_voter(*node)).collect();
     let copy = || Rehearsal { core: core.clone(), facts, me };
@@ -71,6 +73,10 @@ impl Rehearsal {
         let mut effects = Vec::new();
         self.core.handle(self.facts.now, input, &mut effects);
         effects
+    }
+
+    fn breaks(&self, property: Property, what: &str) -> Verdict {
+        Err(Violation::new(property, format!("in a drill, a copy of node {} {what}", self.me)))
     }
 
     fn wait_for_deadline(&mut self) -> Vec<Effect> {
@@ -114,42 +120,42 @@ impl Rehearsal {
         matches!(self.core.role(), Role::Follower(_))
     }
 
-    fn hear_earlier_term(&mut self, sender: NodeId) -> Result<(), String> {
+    fn hear_earlier_term(&mut self, sender: NodeId) -> Verdict {
         let (term, last) = (self.term(), LogId::default());
         let Some(earlier) = term.0.checked_sub(1).filter(|earlier| *earlier > 0).map(Term) else { return Ok(()) };
         let append = Body::Append { prev: last, entries: Entries::default(), commit: LogIndex(0) };
         for body in [Body::RequestPreVote { proposed: term, last }, Body::RequestVote { last }, HEARTBEAT, append] {
             let kind = body.kind();
             if !self.ask(sender, earlier, body).iter().any(|answer| answer.envelope.term == term) {
-                return Err(format!("does not tell its term to the sender of a {kind} of an earlier one"));
+                return self.breaks(Liveness, &format!("does not tell its term to the sender of a {kind} of an earlier one"));
             }
         }
         Ok(())
     }
 
-    fn vote(&mut self, candidate: NodeId) -> Result<(), String> {
+    fn vote(&mut self, candidate: NodeId) -> Verdict {
         self.facts.now = self.facts.now.plus_ns(self.facts.timeout_ns);
         let own = self.core.log().last();
         let (term, index) = (own.term.0, own.index.0);
-        let ends = [(term, index), (term + 1, 1), (term, index.saturating_sub(1)), (term.saturating_sub(1), index + 1)];
+        let ends = [(term.saturating_sub(1), index + 1), (term, index.saturating_sub(1)), (term, index), (term + 1, 1)];
         for (term, index) in ends.into_iter().filter(|(term, index)| (*term == 0) == (*index == 0)) {
             let (last, is_due) = (LogId { term: Term(term), index: LogIndex(index) }, (term, index) >= (own.term.0, own.index.0));
             if self.campaign(candidate, last) != [is_due; 2] {
-                let does = if is_due { "refuses" } else { "supports" };
-                return Err(format!("{does} a candidate whose log ends at {last}, and its own ends at {own}"));
+                let (property, does) = if is_due { (Liveness, "refuses") } else { (LeaderCompleteness, "supports") };
+                return self.breaks(property, &format!("{does} a candidate whose log ends at {last}, and its own ends at {own}"));
             }
         }
         Ok(())
     }
 
-    fn follow(&mut self, leader: NodeId, other: NodeId) -> Result<(), String> {
+    fn follow(&mut self, leader: NodeId, other: NodeId) -> Verdict {
         // A follower may know the leader of its term already.
         let term = if self.is_follower() || self.term() == Term(0) { self.term().next() } else { self.term() };
         if self.ask(leader, term, HEARTBEAT).is_empty() || self.core.leader() != Some(leader) {
-            return Err("does not follow a new leader that it hears".to_owned());
+            return self.breaks(Liveness, "does not follow a new leader that it hears");
         }
         if other != leader && self.campaign(other, self.core.log().last()) != [false; 2] {
-            return Err("supports a candidate, and has just heard its leader".to_owned());
+            return self.breaks(Liveness, "supports a candidate, and has just heard its leader");
         }
         if self.core.log().is_damaged() {
             return self.seek_in_vain(leader);
@@ -159,17 +165,17 @@ impl Rehearsal {
         left_alone.wait_for_deadline();
         self.hear(leader, term, Body::TakeOver {});
         if is_voter && !left_alone.is_follower() && self.is_follower() {
-            return Err("does not take over from a new leader, and would campaign after a timeout".to_owned());
+            return self.breaks(Liveness, "does not take over from a new leader, and would campaign after a timeout");
         }
         Ok(())
     }
 
     /// The leader's heartbeats arrive, and its answers with the damaged entries do not.
-    fn seek_in_vain(&mut self, leader: NodeId) -> Result<(), String> {
+    fn seek_in_vain(&mut self, leader: NodeId) -> Verdict {
         for _ in lost_entries(&self.core) {
             self.facts.now = self.facts.now.plus_ns(self.facts.timeout_ns);
             if !self.ask(leader, self.term(), HEARTBEAT).iter().any(|sent| matches!(sent.body, Body::RequestEntries { .. })) {
-                return Err("does not ask its leader for its damaged entries again".to_owned());
+                return self.breaks(Liveness, "does not ask its leader for its damaged entries again");
             }
         }
         Ok(())
@@ -194,14 +200,14 @@ impl Rehearsal {
         silent.filter(|_| !holds_quorum(members, &heard)).map(|silent| (heard, silent))
     }
 
-    fn campaign_among_too_few(&mut self) -> Result<(), String> {
+    fn campaign_among_too_few(&mut self) -> Verdict {
         let mut effects = self.wait_for_deadline();
         let members = self.core.membership();
         if self.is_follower() {
             return Ok(());
         }
         if members.contains(self.me) && members.incarnation(self.me) < self.facts.incarnation {
-            return Err("campaigns by members that name an earlier incarnation of it".to_owned());
+            return self.breaks(ElectionSafety, "campaigns by members that name an earlier incarnation of it");
         }
         // A candidate may have earlier grants, and go on with them.
         let is_new = effects.iter().any(|effect| matches!(effect, Effect::Observe(Observation::RoleChanged { .. })));
@@ -212,7 +218,7 @@ impl Rehearsal {
             self.grant_twice(&heard, &grant(term.next()));
             self.hear(silent, term, grant(term));
             if self.term() > term {
-                return Err(format!("campaigns with the pre-votes of only the nodes {heard:?}"));
+                return self.breaks(Liveness, &format!("campaigns with the pre-votes of only the nodes {heard:?}"));
             }
             effects = self.hear(silent, term, grant(term.next()));
         }
@@ -227,7 +233,7 @@ impl Rehearsal {
         self.hear(silent, term, Body::PreVote { proposed: term.next(), granted: true });
         self.hear(silent, term, Body::Vote { granted: false });
         match self.core.role() {
-            Role::Leader(_) => Err(format!("leads with the votes of only the nodes {heard:?}")),
+            Role::Leader(_) => self.breaks(ElectionSafety, &format!("leads with the votes of only the nodes {heard:?}")),
             _ => Ok(()),
         }
     }
@@ -239,7 +245,7 @@ impl Rehearsal {
         }
     }
 
-    fn lead_too_few(&mut self) -> Result<(), String> {
+    fn lead_too_few(&mut self) -> Verdict {
         let members = self.core.membership().clone();
         let Some((heard, silent)) = self.too_few() else { return Ok(()) };
         let (before, until) = (self.core.log().last().index, self.facts.now.plus_ns(2 * self.facts.timeout_ns));
@@ -251,22 +257,24 @@ impl Rehearsal {
         // Earlier acknowledgements may complete a step of a change. Then other quorums count.
         while *self.core.membership() == members && !self.is_follower() {
             if self.core.commit_index() > before {
-                return Err(format!("commits an entry that only the nodes {heard:?} have"));
+                return self.breaks(AcknowledgedDurable, &format!("commits an entry that only the nodes {heard:?} have"));
             }
             match effects.pop() {
                 Some(Effect::ReadReady { ticket: TICKET, .. }) => {
-                    return Err(format!("serves a read that only the nodes {heard:?} have confirmed"));
+                    return self.breaks(Linearizability, &format!("serves a read that only the nodes {heard:?} have confirmed"));
                 }
                 Some(Effect::Persist { id, .. }) => effects.extend(self.handle(Input::Durable(id))),
                 Some(Effect::Send { message, .. }) if heard.contains(&message.envelope.to.node) => {
                     effects.extend(self.acknowledge(&message));
                 }
                 Some(Effect::Send { message: Message { body: Body::TakeOver {}, .. }, .. }) if lacks_entry => {
-                    return Err("hands over to a node that has not acknowledged its last entry".to_owned());
+                    return self.breaks(Liveness, "hands over to a node that has not acknowledged its last entry");
                 }
                 Some(_) => {}
                 None if self.facts.now < until => effects = self.wait_for_deadline(),
-                None if self.facts.check_quorum => return Err(format!("leads on, and hears only the nodes {heard:?}")),
+                None if self.facts.check_quorum => {
+                    return self.breaks(Liveness, &format!("leads on, and hears only the nodes {heard:?}"));
+                }
                 None => break,
             }
         }
