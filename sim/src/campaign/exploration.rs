@@ -28,6 +28,9 @@ pub const RUNS_TO_MISS: u64 = 128;
 /// One of so many runs of a scenario is run twice, to compare the two.
 const TWICE_ONE_IN: u64 = 64;
 
+/// The distance between the first seeds of two scenarios. One seed would give all of them the same arena, and alike settings.
+const SEEDS_APART: u64 = 1_000_000_000;
+
 /// The state of an exploration. Equal states go on in the same way.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -174,7 +177,8 @@ impl Exploration {
     fn job(&self, scenario: usize, turn: u64) -> Job {
         let run = self.scenarios[scenario].runs.wrapping_add(turn);
         let step = run.wrapping_mul(self.shard.count().into()).wrapping_add(u64::from(self.shard.number()) - 1);
-        Job { scenario, seed: self.base_seed.wrapping_add(step), twice: run.is_multiple_of(TWICE_ONE_IN) }
+        let seed = self.base_seed.wrapping_add(SEEDS_APART * scenario as u64).wrapping_add(step);
+        Job { scenario, seed, twice: run.wrapping_add(scenario as u64).is_multiple_of(TWICE_ONE_IN) }
     }
 
     /// The number of runs of each scenario in the present generation: one for each, and the others by weight. Runs in search
@@ -307,13 +311,13 @@ mod tests {
     }
 
     #[test]
-    fn shards_have_no_seed_in_common() {
+    fn shards_and_scenarios_have_no_seed_in_common() {
         let mut seen = BTreeSet::new();
         for shard in ["1/3", "2/3", "3/3"] {
             let mut exploration = exploration(u64::MAX - 100, shard);
             for _ in 0..3 {
                 let jobs = exploration.jobs();
-                assert!(jobs.iter().all(|job| seen.insert((job.scenario, job.seed))));
+                assert!(jobs.iter().all(|job| seen.insert(job.seed)));
                 add_all(&mut exploration, jobs);
             }
         }

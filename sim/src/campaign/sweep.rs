@@ -166,12 +166,23 @@ impl Sweep<'_> {
         subject: &S,
         listener: &dyn Listener,
     ) -> Result<(), (String, SettingsError)> {
+        self.run_in_arenas(&|_| self.how.arena, sums, subject, listener)
+    }
+
+    /// As [`Self::run_into`], with an arena for each job.
+    pub(crate) fn run_in_arenas<S: Subject + Sync>(
+        &self,
+        arena_of: &(dyn Fn(&Job) -> ArenaKind + Sync),
+        sums: &Sums,
+        subject: &S,
+        listener: &dyn Listener,
+    ) -> Result<(), (String, SettingsError)> {
         let (next, before) = (AtomicUsize::new(0), lock(&sums.0).ask(self.jobs.len()));
         let refused = Mutex::new(None);
         let work = || {
             while let Some((i, job)) = self.take(&next) {
                 // A panic leaves only data of this job half changed.
-                match catch_unwind(AssertUnwindSafe(|| self.run_job(subject, job, listener))) {
+                match catch_unwind(AssertUnwindSafe(|| self.run_job(subject, job, arena_of(job), listener))) {
                     Ok(Ok((ran, cpu_ns))) => lock(&sums.0).add(before + i, job, ran, cpu_ns),
                     Ok(Err(error)) => {
                         lock(&refused).get_or_insert((self.scenarios[job.scenario].name.clone(), error));
@@ -228,12 +239,18 @@ impl Sweep<'_> {
     }
 
     /// Runs a job. Returns the result and its CPU time.
-    fn run_job<S: Subject>(&self, subject: &S, job: &Job, listener: &dyn Listener) -> Result<(Ran, u64), SettingsError> {
+    fn run_job<S: Subject>(
+        &self,
+        subject: &S,
+        job: &Job,
+        arena: ArenaKind,
+        listener: &dyn Listener,
+    ) -> Result<(Ran, u64), SettingsError> {
         let began = cpu_ns();
         listener.began(job);
         let named = &self.scenarios[job.scenario];
         let plan = Arc::new(Plan::draw(&named.name, &named.scenario, job.seed));
-        let how = How { twice: job.twice, ..self.how };
+        let how = How { arena, twice: job.twice, ..self.how };
         let ran = judge_telling(plan, subject, how, &|judged| listener.failed(job, judged))?;
         let cpu_ns = cpu_ns().saturating_sub(began) + ran.judged.cpu_ns_apart;
         listener.ended(job, &ran.judged);

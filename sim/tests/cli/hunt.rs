@@ -130,7 +130,7 @@ fn shards_run_different_seeds_and_are_added_up() {
     };
     let parts = [shard("1/3", "4", "a.ron"), shard("2/3", "6", "b.ron"), shard("3/3", "2", "c.ron")];
     let seeds: Vec<_> = parts.iter().map(|part| part["causes"][0]["seed"].as_u64().unwrap() % 3).collect();
-    assert_eq!(seeds, [1, 2, 0], "the base seed is 7");
+    assert_eq!(seeds, [2, 0, 1], "the first seed of the second scenario is 1,000,000,007");
     let merged = folder.squall(&["hunt", "--merge", "a.ron", "b.ron", "c.ron", "--json"]);
     let json = merged.json();
     assert_eq!((merged.code, &json["runs"], &json["failed"]), (11, &12.into(), &6.into()), "{merged:?}");

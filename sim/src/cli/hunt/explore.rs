@@ -123,13 +123,10 @@ impl Explorer {
             if jobs.is_empty() || self.stop.load(Ordering::Relaxed) {
                 return Ok(());
             }
-            for arena in ArenaKind::ALL {
-                let jobs: Vec<Job> = jobs.iter().copied().filter(|job| self.arena_of(*job) == arena).collect();
-                let (scenarios, workers, how) = (&self.scenarios.named, self.workers, How { arena, ..How::default() });
-                let sweep = Sweep { scenarios, jobs: &jobs, workers, how, stop: &self.stop };
-                let ended = sweep.run_into(&Sums::new(scenarios), &KvSubject, self);
-                ended.map_err(|(name, error)| format!("{name}: {error}"))?;
-            }
+            let scenarios = &self.scenarios.named;
+            let sweep = Sweep { scenarios, jobs: &jobs, workers: self.workers, how: How::default(), stop: &self.stop };
+            let ended = sweep.run_in_arenas(&|job| self.arena_of(*job), &Sums::new(scenarios), &KvSubject, self);
+            ended.map_err(|(name, error)| format!("{name}: {error}"))?;
             let mut parts = self.lock();
             if !parts.is_closed {
                 self.save(&mut parts);
