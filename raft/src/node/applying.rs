@@ -111,6 +111,11 @@ impl<S: StateMachine> Seat<S> {
         *self = Self { job: self.job + 1, ..Self::new(applier) };
     }
 
+    /// Returns whether a job is under way, or waits with its entries.
+    pub const fn has_job(&self) -> bool {
+        self.applier.is_none() || !self.next.is_empty()
+    }
+
     /// Payload bytes that are committed and not applied, as far as they were counted.
     pub const fn unapplied_bytes(&self) -> u64 {
         self.unapplied_bytes

@@ -7,6 +7,7 @@ use super::{Node, Running, Work};
 use crate::applier::{Applier, StateMachine};
 use crate::core::audit::ensure;
 use crate::core::role::Role;
+use crate::log_view::View;
 use crate::process::FileName;
 use crate::store::names::Owner;
 use crate::store::snapshot::SnapshotHeader;
@@ -54,6 +55,8 @@ impl<S: StateMachine> Node<S> {
             return Err(format!("found {first} at {one}, behind {second} at {other}"));
         }
         ensure!(core.lacks().is_none_or(|id| id.index > applied), "found a node that asks for an entry that it has applied");
+        let is_due = applied < core.commit_index() && matches!(core.log().payload(applied.next()), View::Ready(_));
+        ensure!(!is_due || running.seat.has_job(), "found index {} committed, and no job that applies it", applied.next());
         running.snapshots.audit(&self.config, applied)?;
         running.snapshots.audit_operations()?;
         // Beside those that are retained, one may wait for the next, and each follower may be getting an old one.

@@ -32,12 +32,12 @@ impl<S: StateMachine> Node<S> {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let ((since, members), me) = (running.core.present_members(), self.config.raft.me);
         let now = members.incarnation(me.node).max(me.incarnation);
-        let Some(applier) = running.seat.here() else { return };
+        let Some(applier) = running.seat.here_mut() else { return };
         match applier.witness() {
             // The change may still be undone until it is applied.
             None if since <= applier.applied() => {
-                let machine = self.config.machine.fresh();
-                running.seat.replace(Applier::of_witness(machine, &self.config.raft.limits, applier.applied(), now));
+                // The next job stays, because its entries follow the same index.
+                *applier = Applier::of_witness(self.config.machine.fresh(), &self.config.raft.limits, applier.applied(), now);
             }
             Some(witness) if members.contains(me.node) && now > witness => {
                 out.push(Effect::Halt { reason: "a witness joins with a state machine, and needs an empty folder for that" });

@@ -5,6 +5,7 @@ use squall_raft::core::role::Role;
 use squall_raft::membership::Change;
 use squall_raft::message::Body;
 use squall_raft::node::request::{Refused, Reply, Request};
+use squall_raft::process::Effects;
 use squall_raft::types::{NodeId, SessionId};
 
 use crate::group::{ALL, Group};
@@ -145,4 +146,21 @@ fn reads_at_a_replica_do_not_use_up_the_term_of_a_witness() {
     }
     group.tick();
     assert!(leads(&group));
+}
+
+#[test]
+fn a_node_that_turns_out_to_be_a_witness_goes_on_with_its_jobs() {
+    let mut group = with_witness();
+    write(&mut group, 0, 1, b"a");
+    group.members[WITNESS].config.raft.limits.append_entries_max = 1;
+    group.restart(WITNESS);
+    group.members[WITNESS].node.apply_when_asked();
+    group.wake(0);
+    let witness = &mut group.members[WITNESS];
+    while let Some(mut job) = witness.node.take_job() {
+        job.run(|| true);
+        witness.node.finish(witness.boot.now, job, &mut Effects::default());
+    }
+    let committed = group.members[0].node.applied();
+    assert_eq!(group.members[WITNESS].node.applied(), committed, "it needs no further heartbeat");
 }
