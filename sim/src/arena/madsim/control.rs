@@ -18,7 +18,7 @@ use squall_raft::types::{BootNumber, NodeId};
 
 use super::audit;
 use super::cluster_gateway::ClusterGateway;
-use super::env::{self, SimEnv};
+use super::env::{self, Queue, SimEnv};
 use super::journal::Entry;
 use super::limits::{DRAIN_NS, limits};
 use super::orders::Orders;
@@ -55,7 +55,8 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             peers,
         };
         let apply_time = (host.config.raft.cluster, host.config.raft.apply_time_ns);
-        let env = SimEnv { shared: Arc::clone(&self.shared), machine: at, boot: boot.number, apply_time };
+        let queue = if self.driver.is_some_and(|driver| driver.is_tight) { Queue::OfLog(Arc::default()) } else { Queue::Only };
+        let env = SimEnv { shared: Arc::clone(&self.shared), machine: at, boot: boot.number, apply_time, queue };
         let (slot, shared) = (Arc::clone(&host.server), Arc::clone(&self.shared));
         let handle = self.runtime.handle();
         handle.restart(host.madsim);

@@ -15,17 +15,25 @@ use squall_raft::node::duration_ns;
 use squall_raft::process::{DiskError, DiskOp, DiskReply, OpId};
 use squall_raft::server::env::{self, Env};
 use squall_raft::types::{BootNumber, ClusterId, LocalTime, NodeId};
+use tokio::sync::{Mutex, MutexGuard};
 
 use super::alarms::{AlarmId, Bell};
 use super::journal::Entry;
+use super::orders;
 use super::shared::Shared;
 use super::stream::Stream;
 pub(super) use crate::arena::address;
 use crate::disk::device::Completed;
-use crate::entropy::v1::mix;
+use crate::entropy::v1::{between, mix};
 
 /// The shortest sleep that madsim allows. A shorter latency of the disk is added to the next operation.
 const SLEEP_MIN_NS: u64 = 1_000_000;
+
+/// One of so many operations in the queue of snapshots is late.
+const LATE_ONE_IN: u64 = 8;
+
+/// The longest delay of such an operation.
+const LATE_NS_MAX: u64 = 10_000_000;
 
 fn machine_at(ip: std::net::IpAddr) -> usize {
     match ip {
@@ -52,12 +60,21 @@ pub(super) struct SimEnv {
     pub(super) boot: BootNumber,
     /// The shortest and the longest duration of a command in a cluster.
     pub(super) apply_time: (ClusterId, (u64, u64)),
+    pub(super) queue: Queue,
+}
+
+/// A queue to a machine's disk. If there are two, they take turns at the one device.
+#[derive(Clone)]
+pub(super) enum Queue {
+    Only,
+    OfLog(Arc<Mutex<()>>),
+    OfSnapshots(Arc<Mutex<()>>),
 }
 
 impl SimEnv {
     /// The machine of the clients.
     pub(super) fn of_clients(shared: &Arc<Shared>, machine: usize) -> Self {
-        Self { shared: Arc::clone(shared), machine, boot: BootNumber(0), apply_time: Default::default() }
+        Self { shared: Arc::clone(shared), machine, boot: BootNumber(0), apply_time: Default::default(), queue: Queue::Only }
     }
 
     fn node(&self) -> NodeId {
@@ -128,6 +145,7 @@ impl Env for SimEnv {
     }
 
     async fn disk(&self, what: DiskOp) -> Result<DiskReply, DiskError> {
+        let _turn = self.take_turn(&what).await;
         let done_ns = self.issue(what);
         // Shorter operations are done at once, and the next one starts later by the same time.
         if done_ns >= self.shared.now_ns() + SLEEP_MIN_NS {
@@ -135,6 +153,11 @@ impl Env for SimEnv {
         }
         self.while_stalled().await;
         self.complete()
+    }
+
+    fn disk_beside(&self) -> Option<Self> {
+        let Queue::OfLog(turns) = &self.queue else { return None };
+        Some(Self { queue: Queue::OfSnapshots(Arc::clone(turns)), ..self.clone() })
     }
 
     fn entropy(&self) -> u64 {
@@ -146,6 +169,17 @@ impl Env for SimEnv {
 
 /// The disk.
 impl SimEnv {
+    /// Waits until the device is free for this queue. Some operations on snapshots are late, so that the log overtakes them.
+    async fn take_turn(&self, what: &DiskOp) -> Option<MutexGuard<'_, ()>> {
+        let (Queue::OfLog(turns) | Queue::OfSnapshots(turns)) = &self.queue else { return None };
+        let is_of_snapshots = matches!(self.queue, Queue::OfSnapshots(_));
+        self.shared.judge(orders::queue(self.node(), what, is_of_snapshots));
+        if is_of_snapshots && self.entropy().is_multiple_of(LATE_ONE_IN) {
+            self.shared.sleep_until(self.shared.now_ns() + between(self.entropy(), SLEEP_MIN_NS, LATE_NS_MAX)).await;
+        }
+        Some(turns.lock().await)
+    }
+
     /// Issues a disk operation. Returns the time of its completion.
     fn issue(&self, what: DiskOp) -> u64 {
         let mut machine = self.shared.machine(self.machine);
@@ -256,7 +290,7 @@ pub(super) fn ip(machine: usize) -> std::net::IpAddr {
 }
 
 /// A task of madsim.
-pub(super) struct Spawned(JoinHandle<()>);
+pub(super) struct Spawned(pub(super) JoinHandle<()>);
 
 impl env::Task for Spawned {
     fn abort(&self) {

@@ -23,6 +23,7 @@ mod gateway;
 mod halt;
 mod journal;
 mod limits;
+mod mocks;
 mod names;
 mod orders;
 mod shared;
@@ -355,7 +356,7 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
                 self.audit_names().or_else(|| if is_tight { self.audit_halt().or_else(|| self.audit_defences()) } else { None });
         }
         self.hosts.iter().for_each(|host| drop(lock(&host.server).take()));
-        self.violation.take()
+        self.violation.take().or_else(|| self.cluster.as_ref().and_then(|_| mocks::judge(self.boot_key).err()))
     }
 
     fn now(&self) -> u64 {

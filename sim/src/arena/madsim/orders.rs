@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::process::{DiskError, DiskOp, DiskReply, OpId};
+use squall_raft::store::names::Owner;
 use squall_raft::types::NodeId;
 
 use crate::run::text::DiskOpText;
@@ -62,6 +63,15 @@ impl Orders {
             _ => Ok(()),
         }
     }
+}
+
+/// Judges the queue that a driver has picked, of two. A commit must not wait behind the writes of a snapshot.
+pub(super) fn queue(node: NodeId, what: &DiskOp, is_of_snapshots: bool) -> Result<(), Box<Violation>> {
+    let (DiskOp::Write { file, .. } | DiskOp::WriteSync { file, .. }) = what else { return Ok(()) };
+    if matches!(Owner::of(file), Owner::PartOfSnapshot(_) | Owner::UnfinishedSnapshot(_)) == is_of_snapshots {
+        return Ok(());
+    }
+    Err(Violation::new(Property::Liveness, format!("found `{}` of node {node} in the wrong queue to its disk", DiskOpText(what))))
 }
 
 fn violation(node: NodeId, what: &DiskOp, how: &str) -> Box<Violation> {
