@@ -13,6 +13,7 @@ use super::breaker::Breaker;
 use super::limits::Limits;
 use super::stats::{Counters, add, raise};
 use super::tasks::lock;
+use crate::core::audit::ensure;
 use crate::message::Message;
 use crate::process::{Label as _, Lane};
 
@@ -152,6 +153,14 @@ impl Lanes {
             queues.bulk_bytes = 0;
         }
         result
+    }
+
+    /// Compares the count of bytes with the messages that wait.
+    pub(super) fn audit(&self) -> Result<(), String> {
+        let queues = lock(&self.queues);
+        let (found, expected) = (queues.bulk_bytes, queues.bulk.iter().map(Message::payload_bytes).sum::<u64>());
+        ensure!(found == expected, "found a count of {found} bytes that wait for a peer, expected {expected}");
+        Ok(())
     }
 }
 

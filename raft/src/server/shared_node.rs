@@ -243,7 +243,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.waiting.push((request, reply_to));
     }
 
-    /// Checks that a task attends to all work that is due. This holds only while no task can run.
+    /// Checks that a task attends to all work that is due, and that counts are right. This holds only while no task can run.
     pub(super) fn audit(&self) -> Result<(), String> {
         let (state, accepted) = (self.state(), self.waiting.len());
         ensure!(accepted == 0, "found {accepted} requests that were read, and no task that serves them");
@@ -255,7 +255,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         ensure!(!is_idle || self.turns.available_permits() == 1, "found a task that keeps the state machine while it waits");
         let (alarm_ns, deadline_ns) = (self.alarm.set_for_ns.load(Ordering::Acquire), state.deadline_ns());
         ensure!(alarm_ns <= deadline_ns, "found the alarm set for {alarm_ns} ns, and the node's deadline at {deadline_ns} ns");
-        Ok(())
+        state.lanes.values().try_for_each(|lanes| lanes.audit())
     }
 
     /// Hands all waiting requests to the node, including those of other tasks. Does nothing if another task has done so

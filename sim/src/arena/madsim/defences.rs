@@ -14,6 +14,7 @@ use squall_raft::node::request::Request;
 use squall_raft::server::Server;
 use squall_raft::server::client::{Client, Options, Unanswered};
 use squall_raft::server::dialling::Trouble;
+use squall_raft::server::limits::Limits;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::limits::limits;
@@ -55,6 +56,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         };
         let received = visitors::all(&host.config.raft, &limits, peer).into_iter().try_for_each(receive);
         let paused = || self.pause_briefly(at, limits.session_idle_ns).and_then(|()| self.fall_silent(at));
+        let received = received.and_then(|()| self.miss_peers(at, server, &limits));
         let what = received.and_then(|()| self.be_mistaken(at)).and_then(|()| self.withdraw(at)).and_then(|()| paused()).err()?;
         Some(Violation::new(Property::Transport, format!("after the run, node {} {what}", host.id)))
     }
@@ -78,6 +80,20 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             Err("adopts its term".to_owned())
         } else {
             Ok(())
+        }
+    }
+
+    /// Judges a server whose peers have been down for long. It still dials them as often as at first, or they would stay apart after
+    /// a long partition.
+    fn miss_peers(&self, at: usize, server: &Server<M, env::SimEnv>, limits: &Limits) -> Result<(), String> {
+        let span_ns = limits.redial_max_ns + 2 * limits.handshake_ns + SLACK_NS;
+        let before = server.stats().dial_failures;
+        self.wait(span_ns);
+        let members = server.look(|node| node.core().map(|core| core.membership().members())).unwrap_or_default();
+        let peers = members.iter().filter(|member| **member != self.hosts[at].id).count() as u64;
+        match server.stats().dial_failures - before {
+            dials if dials < peers => Err(format!("dials its {peers} peers only {dials} times in {span_ns} ns")),
+            _ => Ok(()),
         }
     }
 

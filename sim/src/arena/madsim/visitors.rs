@@ -81,7 +81,7 @@ fn strangers(client: &Hello, limits: &Limits) -> Vec<Visitor> {
         Visitor::idle("a stranger with an incomplete handshake", cut_short(handshake(client)), limits.handshake_ns),
         Visitor::malformed("a browser", b"GET / HTTP/1.1\r\n\r\n".to_vec()),
         Visitor::malformed("a stranger with a request", request()),
-        Visitor::malformed("a stranger with a part of a message", first_part()),
+        Visitor::malformed("a stranger with a part of a message", cut_short(in_parts())),
         Visitor::refused("an unknown member", &Hello { from: Some(unknown), ..*client }),
     ]
 }
@@ -96,6 +96,9 @@ fn clients(client: &Hello, limits: &Limits) -> Vec<Visitor> {
         Visitor::idle("a client that stops inside of a frame", then(cut_short(request())), limits.session_idle_ns),
         Visitor::deaf("a client that takes no answer", then(request()), limits),
         Visitor::malformed("a client with a reply", then(reply)),
+        Visitor::malformed("a client with a damaged request", then(damaged(request(), 1))),
+        Visitor::malformed("a client with a damaged first part", then(damaged(in_parts(), codec::PART_BYTES_MIN as usize / 2))),
+        Visitor::malformed("a client with a damaged last part", then(damaged(in_parts(), 1))),
         Visitor::malformed("a client with too long a frame", then(ping_of_length(limits.codec.frame_bytes_max + 1))),
         Visitor { behind: limits.sessions_max, ..Visitor::refused("one client too many", client) },
     ]
@@ -113,6 +116,7 @@ fn members(client: &Hello, (from, to): (Peer, Peer), limits: &Limits) -> Vec<Vis
     let greeted = [
         Visitor::idle("a member with messages for others", then(astray.map(heartbeat).concat()), limits.idle_ns),
         Visitor::deaf("a member that takes no message", then(Vec::new()), limits),
+        Visitor::malformed("a member with a damaged message", then(damaged(heartbeat(envelope), 1))),
         Visitor::malformed("a member with a request", then(request())),
         Visitor::malformed("a member with too long a frame", then(ping_of_length(length + 1))),
         Visitor { counter: |stats| stats.impostors, ..impostor },
@@ -160,9 +164,16 @@ fn heartbeat(envelope: Envelope) -> Vec<u8> {
     encoded(|limits, bytes| codec::encode_message(&message, limits, bytes))
 }
 
-/// A request in two parts, without the end of the second one.
-fn first_part() -> Vec<u8> {
-    cut_short(encoded(|limits, bytes| {
+/// Flips a bit so many bytes before the end.
+fn damaged(mut frames: Vec<u8>, before_end: usize) -> Vec<u8> {
+    let place = frames.len() - before_end;
+    frames[place] ^= 1;
+    frames
+}
+
+/// A request in two parts. The second one is short.
+fn in_parts() -> Vec<u8> {
+    encoded(|limits, bytes| {
         let query = vec![0; codec::PART_BYTES_MIN as usize].into();
         codec::encode_request(
             1,
@@ -170,7 +181,7 @@ fn first_part() -> Vec<u8> {
             &codec::Limits { part_bytes: codec::PART_BYTES_MIN, ..*limits },
             bytes,
         )
-    }))
+    })
 }
 
 /// A ping whose header announces this length. The true one is 0.
