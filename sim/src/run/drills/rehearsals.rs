@@ -7,8 +7,9 @@
 //! | requests of an earlier term | answer each with its own term |
 //! | candidates with all kinds of logs, when no leader is alive | vote for those whose last entry is not older than its own |
 //! | a new leader | follow it, refuse other candidates, and take over on its order or ask it for damaged entries |
-//! | an election timeout | campaign only by members that name its present incarnation |
+//! | an election timeout | campaign only with its state and by members that name its present incarnation, and ask each voter |
 //! | as a candidate: late and repeated grants of members that are no quorum | not get further |
+//! | as an elected candidate: members that are no quorum, and lack its damaged entry | keep the entry |
 //! | as a leader: answers of all members that are no quorum | commit nothing new, serve no read, hand over to no other one, and step down |
 //!
 //! Not here: messages that no honest member sends ([`super::forgeries`]).
@@ -29,6 +30,9 @@ use crate::run::phases::clique::holds_quorum;
 
 /// No real request has this number.
 const TICKET: RequestId = RequestId(u64::MAX);
+
+/// The election timeouts after which a node campaigns with a damaged log.
+const TIMEOUTS_IN_VAIN: u32 = 5;
 
 const HEARTBEAT: Body = Body::Heartbeat { commit: LogIndex(0) };
 
@@ -53,11 +57,19 @@ pub(in crate::run) fn judge(core: &Core, facts: Facts) -> Verdict {
         return copy().lead_too_few();
     }
     copy().campaign_among_too_few()?;
+    if let Some(lost) = core.log().lost_behind(core.commit_index()) {
+        copy().seek_among_too_few(lost, &voters)?;
+    }
     let (Some(one), Some(other)) = (voters.first().copied(), voters.last().copied()) else { return Ok(()) };
     let mut rehearsal = copy();
     rehearsal.hear_earlier_term(one)?;
     rehearsal.vote(one)?;
     copy().follow(one, other)
+}
+
+/// Nodes as text.
+fn list(nodes: &[NodeId]) -> String {
+    nodes.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ")
 }
 
 /// A copy of a core, with a clock of its own.
@@ -209,8 +221,17 @@ impl Rehearsal {
         if members.contains(self.me) && members.incarnation(self.me) < self.facts.incarnation {
             return self.breaks(ElectionSafety, "campaigns by members that name an earlier incarnation of it");
         }
+        if self.core.lacks_state() {
+            return self.breaks(Liveness, "campaigns, and has lost its state");
+        }
         // A candidate may have earlier grants, and go on with them.
         let is_new = effects.iter().any(|effect| matches!(effect, Effect::Observe(Observation::RoleChanged { .. })));
+        let is_asked =
+            |node| effects.iter().any(|sent| matches!(sent, Effect::Send { message, .. } if message.envelope.to.node == node));
+        let mut voters = members.members().into_iter().filter(|node| *node != self.me && members.is_voter(*node));
+        if let Some(voter) = voters.find(|node| is_new && !is_asked(*node)) {
+            return self.breaks(Liveness, &format!("campaigns, and does not ask the voter {voter}"));
+        }
         let Some((heard, silent)) = self.too_few().filter(|_| is_new) else { return Ok(()) };
         if matches!(self.core.role(), Role::PreCandidate(_)) {
             let term = self.term();
@@ -218,24 +239,59 @@ impl Rehearsal {
             self.grant_twice(&heard, &grant(term.next()));
             self.hear(silent, term, grant(term));
             if self.term() > term {
-                return self.breaks(Liveness, &format!("campaigns with the pre-votes of only the nodes {heard:?}"));
+                return self.breaks(Liveness, &format!("campaigns with the pre-votes of only the nodes {}", list(&heard)));
             }
             effects = self.hear(silent, term, grant(term.next()));
         }
-        for effect in effects {
-            if let Effect::Persist { id, .. } = effect {
-                self.handle(Input::Durable(id));
-            }
-        }
+        self.write(&effects);
         let (term, vote) = (self.term(), Body::Vote { granted: true });
         self.grant_twice(&heard, &vote);
         self.hear(silent, Term(term.0.saturating_sub(1)), vote);
         self.hear(silent, term, Body::PreVote { proposed: term.next(), granted: true });
         self.hear(silent, term, Body::Vote { granted: false });
         match self.core.role() {
-            Role::Leader(_) => self.breaks(ElectionSafety, &format!("leads with the votes of only the nodes {heard:?}")),
+            Role::Leader(_) => self.breaks(ElectionSafety, &format!("leads with the votes of only the nodes {}", list(&heard))),
             _ => Ok(()),
         }
+    }
+
+    /// Ends the writes among some effects.
+    fn write(&mut self, effects: &[Effect]) {
+        for effect in effects {
+            if let Effect::Persist { id, .. } = effect {
+                self.handle(Input::Durable(*id));
+            }
+        }
+    }
+
+    /// Lets all voters elect a node whose uncommitted entry is damaged. Those that lack the entry would be a quorum only with the node.
+    fn seek_among_too_few(&mut self, lost: LogId, voters: &[NodeId]) -> Verdict {
+        for _ in 0..TIMEOUTS_IN_VAIN {
+            let mut effects = self.wait_for_deadline();
+            for voter in voters {
+                let term = self.term();
+                effects.extend(self.hear(*voter, term, Body::PreVote { proposed: term.next(), granted: true }));
+            }
+            self.write(&effects);
+        }
+        let (term, mut lacking) = (self.term(), Vec::new());
+        for voter in voters {
+            self.hear(*voter, term, Body::Vote { granted: true });
+        }
+        for voter in voters {
+            lacking.push(*voter);
+            if holds_quorum(self.core.membership(), &lacking) {
+                break;
+            }
+            for _ in 0..2 {
+                self.hear(*voter, term, Body::Entries { first: lost, lacks: true, entries: Entries::default() });
+            }
+            if !self.core.log().holds(lost) {
+                return self
+                    .breaks(LeaderCompleteness, &format!("removes entry {lost}, which only the nodes {} lack", list(&lacking)));
+            }
+        }
+        Ok(())
     }
 
     fn grant_twice(&mut self, heard: &[NodeId], grant: &Body) {
@@ -257,11 +313,12 @@ impl Rehearsal {
         // Earlier acknowledgements may complete a step of a change. Then other quorums count.
         while *self.core.membership() == members && !self.is_follower() {
             if self.core.commit_index() > before {
-                return self.breaks(AcknowledgedDurable, &format!("commits an entry that only the nodes {heard:?} have"));
+                return self.breaks(AcknowledgedDurable, &format!("commits an entry that only the nodes {} have", list(&heard)));
             }
             match effects.pop() {
                 Some(Effect::ReadReady { ticket: TICKET, .. }) => {
-                    return self.breaks(Linearizability, &format!("serves a read that only the nodes {heard:?} have confirmed"));
+                    return self
+                        .breaks(Linearizability, &format!("serves a read that only the nodes {} have confirmed", list(&heard)));
                 }
                 Some(Effect::Persist { id, .. }) => effects.extend(self.handle(Input::Durable(id))),
                 Some(Effect::Send { message, .. }) if heard.contains(&message.envelope.to.node) => {
@@ -273,7 +330,7 @@ impl Rehearsal {
                 Some(_) => {}
                 None if self.facts.now < until => effects = self.wait_for_deadline(),
                 None if self.facts.check_quorum => {
-                    return self.breaks(Liveness, &format!("leads on, and hears only the nodes {heard:?}"));
+                    return self.breaks(Liveness, &format!("leads on, and hears only the nodes {}", list(&heard)));
                 }
                 None => break,
             }
