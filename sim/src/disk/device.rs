@@ -155,6 +155,11 @@ impl Device {
         }
     }
 
+    /// A device without latency, with a copy of a disk that is never full.
+    pub(crate) fn with_copy_of(disk: &Disk, key: u64) -> Self {
+        Self { disk: disk.with_room(), ..Self::new(key, DiskWeather::fixed(0, 0, 0)) }
+    }
+
     /// True if a stall began or ended. The operation in progress must then be rescheduled.
     pub(crate) fn set_weather(&mut self, weather: DiskWeather) -> bool {
         std::mem::replace(&mut self.weather, weather).stalled != weather.stalled

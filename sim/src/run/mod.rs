@@ -38,11 +38,11 @@ use std::sync::Arc;
 
 use squall_checkers::violation::{Need, Property, Violation};
 use squall_raft::applier::StateMachine;
+use squall_raft::config::Config;
 use squall_raft::membership::Configuration;
 use squall_raft::message::Message;
 use squall_raft::node::request::Request;
 use squall_raft::node::{Node, NodeConfig};
-use squall_raft::store;
 use squall_raft::types::NodeId;
 
 use self::alarms::AlarmToken;
@@ -133,8 +133,8 @@ pub struct Run<S: Subject, A = World<Node<<S as Subject>::Machine>>> {
     quiet_at_ns: u64,
     instant: (u64, u64),
     audit_turn: audits::Turn,
-    /// The settings of each node's log.
-    stores: BTreeMap<NodeId, store::Options>,
+    /// The settings of each node, for drills.
+    configs: BTreeMap<NodeId, Config>,
     /// The number of drills so far.
     drills: u32,
     /// The steps of the nodes' logs so far, for drills.
@@ -226,7 +226,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         plan: Arc<Plan>,
         subject: S,
         options: Options,
-        change: impl Fn(u64, &mut squall_raft::config::Config),
+        change: impl Fn(u64, &mut Config),
         observer: &mut dyn Observer<Node<S::Machine>>,
     ) -> Result<Self, SettingsError> {
         let entropy = Entropy::new(plan.seed);
@@ -249,7 +249,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         };
         let clients = (0..plan.clients.len()).map(client).collect();
         let mut run = Self {
-            stores: nodes.iter().map(|(node, config)| (*node, store::Options::from(&config.raft))).collect(),
+            configs: nodes.iter().map(|(node, config)| (*node, config.raft.clone())).collect(),
             drills: 0,
             steps: drills::Steps::default(),
             arena: A::new(entropy, nodes, settings::world(&plan)),

@@ -13,7 +13,7 @@ use squall_raft::types::{BootNumber, IoId};
 use crate::disk::{Disk, Stamp};
 
 /// No node starts so often.
-const FIRST_BOOT: u32 = 1 << 24;
+pub(super) const FIRST_BOOT: u32 = 1 << 24;
 
 /// The copy, and the settings of its node.
 #[derive(Clone, Debug)]

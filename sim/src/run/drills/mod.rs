@@ -4,14 +4,17 @@
 //!  copy -+-> repair and start ---> a mishap ---> start, and repair: the same log, or a refusal
 //!        +-> starts that meet an error or lose power, one after the other: the same log
 //!        +-> revive: the same state in a new cluster
+//!        +-> a whole node catches up with a leader, while one operation goes wrong: the same state
 //! ```
 //!
 //! Copies of running nodes' disks lose power, too (`outages`). In every run, copies of their cores hear `forgeries` and hold `rehearsals`.
 //! The nodes notice nothing of it, and it is no part of the trace.
-//! Not here: faults of running nodes ([`super::faults`]). Read next: `copy`, `repair`, `mishaps`, `revival`, `outages`.
+//! Not here: faults of running nodes ([`super::faults`]). Read next: `copy`, `repair`, `mishaps`, `revival`, `catch_ups`, `outages`.
 
+mod catch_ups;
 mod copy;
 pub(super) mod forgeries;
+mod lone_node;
 mod mishaps;
 mod outages;
 pub(super) mod rehearsals;
@@ -30,6 +33,7 @@ pub(super) use self::outages::Steps;
 use super::Run;
 use super::clients::subject::Subject;
 use crate::arena::Arena;
+use crate::disk::Disk;
 use crate::entropy::v1::{between, mix};
 use crate::run::text::DiskOpText;
 use crate::scenario::Capability;
@@ -56,11 +60,23 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             return;
         }
         self.drills += 1;
-        let options = Options { initialize: false, ..self.stores[&node] };
-        if let Some(Err(error)) = self.arena.with_disk(node, |disk| drill(&DiskCopy::of(disk, options), key)) {
+        let judge = |disk: &Disk| {
+            drill(&self.copy_of(node, disk), key)?;
+            // A database may have state that this disk lacks.
+            if !disk.is_intact() || self.plan.engine.database {
+                return Ok(());
+            }
+            catch_ups::judge(disk, &self.configs[&node], &|| self.subject.machine(), key)
+                .map_err(|error| format!("a catch-up {error}"))
+        };
+        if let Some(Err(error)) = self.arena.with_disk(node, judge) {
             let found = format!("a drill with a copy of the disk of node {node}: {error}");
             self.judge.violation.get_or_insert_with(|| Violation::new(Property::Recoverability, found));
         }
+    }
+
+    fn copy_of(&self, node: NodeId, disk: &Disk) -> DiskCopy {
+        DiskCopy::of(disk, Options { initialize: false, ..Options::from(&self.configs[&node]) })
     }
 
     /// Perhaps holds drills with the disks on which operations have begun in this step.
@@ -77,8 +93,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             if !self.steps.picks(node, &op, key) {
                 continue;
             }
-            let options = Options { initialize: false, ..self.stores[&NodeId(node)] };
-            let judge = |disk: &_| outages::judge(DiskCopy::of(disk, options), &op, !self.plan.engine.database, key);
+            let judge = |disk: &_| outages::judge(self.copy_of(NodeId(node), disk), &op, !self.plan.engine.database, key);
             if let Some(Err(error)) = self.arena.with_disk(NodeId(node), judge) {
                 let found = format!("a drill with a copy of the disk of node {node} during `{}`: {error}", DiskOpText(&op));
                 self.judge.violation.get_or_insert_with(|| Violation::new(Property::Recoverability, found));

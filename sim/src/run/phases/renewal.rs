@@ -80,7 +80,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         };
         self.arena.reconfigure(node, change, both);
         self.lose_database(node);
-        self.stores.entry(node).and_modify(|store| store.identity.me.incarnation = incarnation);
+        self.configs.entry(node).and_modify(|config| config.me.incarnation = incarnation);
         self.judge.begins(node, incarnation);
         self.supervisor.forget(node.0);
         self.lost.insert(node.0, Renewal::Back(incarnation));
