@@ -19,7 +19,6 @@ use tokio::sync::{Mutex, MutexGuard};
 
 use super::alarms::{AlarmId, Bell};
 use super::journal::Entry;
-use super::orders;
 use super::shared::Shared;
 use super::stream::Stream;
 pub(super) use crate::arena::address;
@@ -173,7 +172,8 @@ impl SimEnv {
     async fn take_turn(&self, what: &DiskOp) -> Option<MutexGuard<'_, ()>> {
         let (Queue::OfLog(turns) | Queue::OfSnapshots(turns)) = &self.queue else { return None };
         let is_of_snapshots = matches!(self.queue, Queue::OfSnapshots(_));
-        self.shared.judge(orders::queue(self.node(), what, is_of_snapshots));
+        let verdict = self.shared.machine(self.machine).orders.enqueue(self.node(), what, is_of_snapshots);
+        self.shared.judge(verdict);
         if is_of_snapshots && self.entropy().is_multiple_of(LATE_ONE_IN) {
             self.shared.sleep_until(self.shared.now_ns() + between(self.entropy(), SLEEP_MIN_NS, LATE_NS_MAX)).await;
         }

@@ -20,12 +20,32 @@ pub(super) struct Orders {
     /// Handed to the disk, which carries them out in this order.
     begun: VecDeque<(OpId, DiskOp)>,
     done: Vec<(OpId, DiskOp, DiskResult)>,
+    has_halted: bool,
 }
 
 impl Orders {
     /// The node asks for an operation.
     pub(super) fn ask(&mut self, op: OpId, what: DiskOp) {
         self.asked.push_back((op, what));
+    }
+
+    /// The node halts. Its last operations may take either queue.
+    pub(super) const fn halt(&mut self) {
+        self.has_halted = true;
+    }
+
+    /// The driver has picked one of two queues for an operation.
+    ///
+    /// # Errors
+    /// If it is the wrong one. A commit must not wait behind the writes of a snapshot.
+    pub(super) fn enqueue(&self, node: NodeId, what: &DiskOp, is_of_snapshots: bool) -> Result<(), Box<Violation>> {
+        let (DiskOp::Write { file, .. } | DiskOp::WriteSync { file, .. }) = what else { return Ok(()) };
+        let is_snapshot = matches!(Owner::of(file), Owner::PartOfSnapshot(_) | Owner::UnfinishedSnapshot(_));
+        if is_snapshot == is_of_snapshots || self.has_halted {
+            return Ok(());
+        }
+        let found = format!("found `{}` of node {node} in the wrong queue to its disk", DiskOpText(what));
+        Err(Violation::new(Property::Liveness, found))
     }
 
     /// The driver hands an operation to the disk.
@@ -63,15 +83,6 @@ impl Orders {
             _ => Ok(()),
         }
     }
-}
-
-/// Judges the queue that a driver has picked, of two. A commit must not wait behind the writes of a snapshot.
-pub(super) fn queue(node: NodeId, what: &DiskOp, is_of_snapshots: bool) -> Result<(), Box<Violation>> {
-    let (DiskOp::Write { file, .. } | DiskOp::WriteSync { file, .. }) = what else { return Ok(()) };
-    if matches!(Owner::of(file), Owner::PartOfSnapshot(_) | Owner::UnfinishedSnapshot(_)) == is_of_snapshots {
-        return Ok(());
-    }
-    Err(Violation::new(Property::Liveness, format!("found `{}` of node {node} in the wrong queue to its disk", DiskOpText(what))))
 }
 
 fn violation(node: NodeId, what: &DiskOp, how: &str) -> Box<Violation> {

@@ -70,7 +70,10 @@ impl<M: StateMachine> Tap<M> for Scribe {
                 self.write(Entry::DiskStarted { node, op: *op, what: what.clone() });
             }
             Effect::Observe(observation) => self.write(Entry::Observed { node, observation: *observation }),
-            Effect::Halt { reason } => self.write(Entry::Halted { node, reason }),
+            Effect::Halt { reason } => {
+                self.shared.machine(self.machine).orders.halt();
+                self.write(Entry::Halted { node, reason });
+            }
             Effect::Reply { reply, .. } => {
                 if *reply == Reply::Refused(Refused::Busy) {
                     self.shared.machine(self.machine).refusals += 1;

@@ -62,8 +62,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         self.drills += 1;
         let judge = |disk: &Disk| {
             drill(&self.copy_of(node, disk), key)?;
-            // A database may have state that this disk lacks.
-            if !disk.is_intact() || self.plan.engine.database {
+            // A misdirected write may show only after a power loss. A database may have state that this disk lacks.
+            if !disk.is_intact() || self.judge.disks.was_damaged(node.0) || self.plan.engine.database {
                 return Ok(());
             }
             catch_ups::judge(disk, &self.configs[&node], &|| self.subject.machine(), key)
