@@ -129,7 +129,7 @@ async fn answers_to_commands_that_find_no_room_can_be_had_later() {
     setup.limits.answers_bytes_max = 1 << 20;
     setup.limits.write_ns = HOUR;
     setup.limits.drain_ns = 500 * MS;
-    let (server, _) = start(&setup, "slow-commands").await;
+    let (server, _) = start(&setup, "unread-commands").await;
     let client = connect(&client_env(&folder("slow-commands-client")), 1, server.address());
     let session = register(&client).await;
     let command = |sequence| {
