@@ -331,6 +331,10 @@ impl Core {
             refuse(Refusal::StaleSession, out);
             return;
         }
+        if prev == LogIndex(0) {
+            refuse(Refusal::Malformed, out); // Each log begins there.
+            return;
+        }
         let is_purged = prev <= self.log.head().index;
         #[cfg(feature = "mutants")]
         let is_purged = is_purged && self.config.bug != Some(crate::mutants::Mutant::S12);
