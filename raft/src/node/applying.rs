@@ -351,3 +351,18 @@ pub fn duration_ns((shortest, longest): (u64, u64), cluster: u64, index: u64) ->
     }
     shortest + (drawn >> 5) % (longest.saturating_sub(shortest) + 1)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn few_commands_are_slow_and_those_take_any_time_up_to_the_longest() {
+        let durations = (1..=3_200).map(|index| duration_ns((10, 17), 7, index));
+        let mut slow: Vec<u64> = durations.filter(|took_ns| *took_ns != 10).collect();
+        assert!((60..120).contains(&slow.len()), "{} of 3,200", slow.len());
+        slow.sort_unstable();
+        slow.dedup();
+        assert_eq!(slow, Vec::from_iter(11..=17));
+    }
+}
