@@ -159,7 +159,8 @@ impl Script {
             self.send(node, self.last.term, Body::Heartbeat { commit: self.kept.index })?;
         }
         // The one mishap may spoil the first attempt.
-        if !self.catch_up(node)? && !(has_mishap && self.catch_up(node)?) {
+        let has_caught_up = self.catch_up(node)? || has_mishap && self.catch_up(node)?;
+        if !has_caught_up {
             return Err("does not catch up and take a snapshot".to_owned());
         }
         if !has_mishap {
