@@ -1,9 +1,9 @@
 //! A drill of a whole node: it starts on a copy of its disk and catches up with a scripted leader, while one thing goes wrong.
 //!
-//! ```text
-//!  start -> a leader begins a change, -> the next one replaces the tail -> a snapshot -> a power loss -> the same state as
-//!           and to send a snapshot       by entries or by its snapshot     on order      and a start     without any mishap
-//! ```
+//! 1. A leader sends a change of the members and one part of a snapshot. It finishes neither.
+//! 2. The next leader replaces the tail of the log, by entries or by its snapshot.
+//! 3. The node takes a snapshot on order, loses power, and starts again.
+//! 4. Its state must equal that of a node which got only the entries.
 //!
 //! A run's faults seldom hit one particular rename or read. A trial picks the kind of operation first, so rare ones are hit as
 //! often as common ones. Not here: the node and its mishaps ([`super::lone_node`]).
@@ -46,7 +46,7 @@ struct Script {
     config: Config,
     /// The last entry of the state from which the node starts.
     first: LogIndex,
-    /// The last entry of the log, and entries behind it that make the node a witness. Their term is the one before that of `entries`.
+    /// The first leader's append: the last entry of the log, and entries that make the node a witness.
     detour: (LogId, Entries),
     /// The last entry of the log that stays.
     kept: LogId,
@@ -167,7 +167,7 @@ impl Script {
             node.node.audit_idle().and_then(|()| node.node.audit_files(node.disk().names()))?;
         }
         node.restart(true);
-        // It may come now, too.
+        // The mishap may still come, and cost one heartbeat.
         for _ in 0..2 {
             node.settle()?;
             self.send(node, self.last.term, Body::Heartbeat { commit: self.last.index })?;

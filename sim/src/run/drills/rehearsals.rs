@@ -266,6 +266,7 @@ impl Rehearsal {
 
     /// Lets all voters elect a node whose uncommitted entry is damaged. Those that lack the entry would be a quorum only with the node.
     fn seek_among_too_few(&mut self, lost: LogId, voters: &[NodeId]) -> Verdict {
+        let before = self.term();
         for _ in 0..TIMEOUTS_IN_VAIN {
             let mut effects = self.wait_for_deadline();
             for voter in voters {
@@ -275,6 +276,9 @@ impl Rehearsal {
             self.write(&effects);
         }
         let (term, mut lacking) = (self.term(), Vec::new());
+        if term == before {
+            return Ok(()); // A candidate may have earlier answers, and go on with them.
+        }
         for voter in voters {
             self.hear(*voter, term, Body::Vote { granted: true });
         }
