@@ -238,6 +238,8 @@ impl<S: StateMachine> Node<S> {
     #[cold]
     fn on_store_event(&mut self, now: LocalTime, event: Option<StoreEvent>, out: &mut Effects<Self>) {
         match event {
+            // A piece of a snapshot may have waited for this operation.
+            None if self.running().is_some_and(|running| running.snapshots.has_work()) => self.follow_up(now, out),
             None => {}
             Some(StoreEvent::Recovered(recovered)) => {
                 if let Some(restored) = persisted::restore(&self.config, &recovered.log) {
