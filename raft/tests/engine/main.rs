@@ -25,6 +25,7 @@ mod jobs;
 
 mod log_time;
 
+mod shipments;
 mod slow_disk;
 
 mod follower_reads;

@@ -11,7 +11,7 @@ use squall_raft::membership::Configuration;
 use squall_raft::message::{Body, Envelope, Message, SnapshotPart};
 use squall_raft::node::Work;
 use squall_raft::node::request::{Refused, Reply, Request};
-use squall_raft::observation::{Observation, Refusal};
+use squall_raft::observation::Observation;
 use squall_raft::process::{DiskError, FileName, Input};
 use squall_raft::store::names::reserve_name;
 use squall_raft::store::snapshot::{SnapshotHeader, put_record};
@@ -589,71 +589,4 @@ fn each_step_of_a_start_keeps_the_snapshot_that_covers_a_damaged_entry() {
         member.restart();
         assert_eq!(member.node.applied(), LogIndex(4), "after a crash behind step {step}");
     }
-}
-
-/// Delivers a message in the term, session and round of the last one that went to its sender.
-fn hear(member: &mut Member<Kv>, from: u64, body: Body) {
-    let to_sender = member.sent.iter().rev().find(|sent| sent.envelope.to.node == NodeId(from));
-    let asked = to_sender.expect("it was asked").envelope;
-    let envelope = Envelope { from: asked.to, to: asked.from, ..asked };
-    member.input(Input::Message { from: NodeId(from), message: Message { envelope, body } });
-    member.disk_works();
-}
-
-/// The first leader of three. Node 2 has its first entry, and node 3 has not answered yet.
-fn leader_of_three() -> Member<Kv> {
-    let mut member = Member::new(1, 3, Kv::default());
-    member.tick();
-    hear(&mut member, 2, Body::PreVote { proposed: Term(1), granted: true });
-    hear(&mut member, 2, Body::Vote { granted: true });
-    hear(&mut member, 2, Body::Appended { matched: LogIndex(1) });
-    member
-}
-
-/// The same leader with a snapshot of that entry.
-fn leader_with_snapshot() -> Member<Kv> {
-    let mut member = leader_of_three();
-    assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(1) });
-    member
-}
-
-/// The sessions in which parts were sent.
-fn sessions_of_parts(member: &Member<Kv>) -> Vec<u32> {
-    let parts = member.sent.iter().filter(|sent| matches!(sent.body, Body::Snapshot { .. }));
-    let mut sessions: Vec<u32> = parts.map(|sent| sent.envelope.session).collect();
-    sessions.dedup();
-    sessions
-}
-
-/// A follower's request for a snapshot in the place of its first entry.
-const LACKS_FIRST: Body = Body::SnapshotAck { last: LogId::new(0, 1), offset: 0, damaged: true };
-
-#[test]
-fn a_snapshot_that_cannot_be_read_for_a_follower_is_taken_again() {
-    let mut member = leader_with_snapshot();
-    member.fails_at = Some((0, DiskError::Io));
-    hear(&mut member, 2, LACKS_FIRST);
-    let taken = member.observed.iter().filter(|seen| matches!(seen, Observation::SnapshotTaken { .. }));
-    assert_eq!((member.fails_at, taken.count()), (None, 2));
-}
-
-/// The follower has all entries, so its answers to heartbeats would end the transfer.
-#[test]
-fn a_slow_repair_goes_on_while_the_follower_asks_for_it() {
-    let mut member = leader_with_snapshot();
-    for _ in 0..12 {
-        hear(&mut member, 2, LACKS_FIRST);
-        member.tick();
-        hear(&mut member, 2, Body::HeartbeatAck { tail: LogIndex(1), matched: LogIndex(1) });
-    }
-    assert_eq!(sessions_of_parts(&member).len(), 1, "it never begins again");
-}
-
-/// No honest member does that.
-#[test]
-fn a_follower_that_rejects_the_beginning_of_the_log_gets_no_snapshot() {
-    let mut member = leader_of_three();
-    hear(&mut member, 3, Body::Rejected { prev: LogIndex(0), hint: LogId::default() });
-    assert_eq!(member.observed.last(), Some(&Observation::Refused { reason: Refusal::Malformed }));
-    assert_eq!(member.node.core().expect("it runs").shipments().count(), 0);
 }

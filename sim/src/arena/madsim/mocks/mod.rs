@@ -1,6 +1,6 @@
 //! A drill of the driver's client of the whole cluster: it meets mock members, and must keep its promises.
 //!
-//! Real members seldom give a rare answer just before a deadline. Mock members give one to every third request.
+//! Real members seldom give a rare answer just before a deadline. Mock members do so often.
 //!
 //! | the members | the client must |
 //! | --- | --- |
