@@ -155,7 +155,7 @@ pub enum StartError {
 pub struct Shutdown {
     /// True if every accepted request was answered in time, and each answer was handed to its stream or the stream failed.
     pub drained: bool,
-    /// Tasks that had not ended at the deadline. A command that is still being applied counts as one.
+    /// Tasks that had not ended at the deadline. A state machine that still applies a command or is being dropped counts as one.
     pub tasks_left: usize,
 }
 
@@ -312,12 +312,13 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         self.shared.until_halted().await;
     }
 
-    /// Stops the server: it accepts no more requests, answers the accepted ones, and ends all tasks.
+    /// Stops the server: it accepts no more requests, answers the accepted ones, and ends all tasks. If no task is left, the
+    /// state machine is dropped too.
     ///
     /// Each of these three steps may take [`Limits::drain_ns`], even if a client, a peer or the disk is slow. A request
     /// without an answer by then is answered [`Reply::Unknown`].
     pub async fn shutdown(self) -> Shutdown {
-        let (env, limits) = (&self.shared.env, &self.shared.limits);
+        let (env, limits) = (&self.shared.env.clone(), self.shared.limits);
         self.shared.stop_requests();
         let answered = within(env, limits.drain_ns, self.shared.all_answered()).await;
         self.shared.give_up_requests();
@@ -332,16 +333,22 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         }
         // An operation that has begun continues even if nobody waits for it. The folder is not free until it has ended.
         self.shared.disk_stops.iter().for_each(Notify::notify_one);
+        let (all_tasks, node) = (self.all_tasks().map(Arc::clone), Arc::downgrade(&self.shared));
         let ended = async {
-            for tasks in self.all_tasks() {
+            for tasks in &all_tasks {
                 tasks.all_ended().await;
             }
             // The next start may open the same database as this state machine.
-            self.shared.end();
-            self.shared.until_applied().await;
+            let dropped = self.shared.until_dropped();
+            drop(self);
+            dropped.await;
         };
-        within(env, limits.drain_ns, ended).await;
-        Shutdown { drained, tasks_left: self.live_tasks() + usize::from(self.shared.applies()) }
+        if within(env, limits.drain_ns, ended).await {
+            return Shutdown { drained, tasks_left: 0 };
+        }
+        let live: usize = all_tasks.iter().map(|tasks| tasks.live()).sum();
+        let has_machine = live == 0 || node.upgrade().is_some_and(|node| node.applies());
+        Shutdown { drained, tasks_left: live + usize::from(has_machine) }
     }
 }
 

@@ -66,6 +66,8 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     pub(super) leaderless: Notify,
     /// Notified when the tasks of the disk must end, one for each queue.
     pub(super) disk_stops: [Notify; 2],
+    /// A channel that closes when the state machine is dropped. Fields are dropped in their order, so this must be the last.
+    alive: (mpsc::Sender<()>, mpsc::Receiver<()>),
 }
 
 /// Disk operations, and the environment that carries them out.
@@ -172,6 +174,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             members_changed: Notify::new(),
             leaderless: Notify::new(),
             disk_stops: Default::default(),
+            alive: mpsc::channel(1),
         });
         shared.carry_out(shared.env.now(), &mut shared.state());
         (shared, queues)
@@ -503,9 +506,10 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.state().applies
     }
 
-    /// Waits until the state machine applies nothing.
-    pub(super) async fn until_applied(&self) {
-        self.until(|state| !state.applies).await;
+    /// Waits until the last owner has dropped the node and its state machine. That may be the thread that applies commands.
+    pub(super) fn until_dropped(&self) -> impl Future<Output = ()> + use<S, E> {
+        let alive = self.alive.0.clone();
+        async move { alive.closed().await }
     }
 
     /// Answers all open requests with `Reply::Unknown`, because their outcome is unknown.

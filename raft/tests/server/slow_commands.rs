@@ -26,6 +26,20 @@ struct Slow {
     applied: u64,
     begun: SyncSender<()>,
     may_end: Arc<Mutex<Receiver<()>>>,
+    _database: Option<Database>,
+}
+
+/// A handle to a database, which takes its time to close.
+#[derive(Clone)]
+struct Database {
+    _open: Arc<()>,
+}
+
+impl Drop for Database {
+    fn drop(&mut self) {
+        #[expect(clippy::disallowed_methods, reason = "a real thread must be slow here")]
+        std::thread::sleep(Duration::from_millis(200));
+    }
 }
 
 impl StateMachine for Slow {
@@ -51,7 +65,7 @@ impl StateMachine for Slow {
 fn slow() -> (Slow, Receiver<()>, SyncSender<()>) {
     let (begun, has_begun) = sync_channel(1);
     let (end, may_end) = sync_channel(1);
-    (Slow { applied: 0, begun, may_end: Arc::new(Mutex::new(may_end)) }, has_begun, end)
+    (Slow { applied: 0, begun, may_end: Arc::new(Mutex::new(may_end)), _database: None }, has_begun, end)
 }
 
 fn config(setup: &Setup, boot: BootNumber, machine: Slow) -> ServerConfig<Slow> {
@@ -59,9 +73,10 @@ fn config(setup: &Setup, boot: BootNumber, machine: Slow) -> ServerConfig<Slow> 
     ServerConfig { node: NodeConfig { raft: node.raft, machine }, boot, listen, peers, limits }
 }
 
-async fn start(folder: &Path) -> (Server<Slow, Native>, Receiver<()>, SyncSender<()>) {
+async fn start(folder: &Path, database: Option<Database>) -> (Server<Slow, Native>, Receiver<()>, SyncSender<()>) {
     let Folder { boot, files } = Folder::open(&folder.join("node")).expect("a folder");
     let (machine, has_begun, end) = slow();
+    let machine = Slow { _database: database, ..machine };
     (Server::start(Native::new(files), config(&Setup::single(), boot, machine), ()).await.expect("a start"), has_begun, end)
 }
 
@@ -73,7 +88,7 @@ async fn begins(has_begun: Receiver<()>) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_server_goes_on_while_a_command_takes_its_time() {
     let folder = folder("slow-commands");
-    let (server, has_begun, end) = start(&folder).await;
+    let (server, has_begun, end) = start(&folder, None).await;
     let server = Arc::new(server);
     let client = Arc::new(connect(&client_env(&folder), 1, server.address()));
     let session = register(&client).await;
@@ -112,13 +127,15 @@ async fn a_server_goes_on_while_a_command_takes_its_time() {
     assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
 
     // A restarted server applies the command again, and no client waits for it. The shutdown does.
-    let (server, has_begun, end) = start(&folder).await;
+    let open = Arc::new(());
+    let (server, has_begun, end) = start(&folder, Some(Database { _open: Arc::clone(&open) })).await;
     begins(has_begun).await;
     let shutdown = tokio::spawn(server.shutdown());
     tokio::time::sleep(Duration::from_millis(200)).await;
     assert!(!shutdown.is_finished());
     end.send(()).expect("the command waits");
     assert_eq!(in_time("a shutdown", shutdown).await.expect("no panic").tasks_left, 0);
+    assert_eq!(Arc::strong_count(&open), 1, "found the database open after the shutdown, so the next start would fail");
     no_task_is_left().await;
 }
 
