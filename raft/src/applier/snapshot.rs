@@ -151,7 +151,7 @@ impl<S: StateMachine> Saving<S> {
         })
     }
 
-    /// Returns whether the state machine has refused a part, or made one that is too long to be read. The parts then end early.
+    /// Returns whether the state machine has refused a part, or a part is too long to be read. The parts then end early.
     #[must_use]
     pub const fn has_failed(&self) -> bool {
         matches!(self.next, Next::Failed)
@@ -181,7 +181,7 @@ impl<S: StateMachine> Saving<S> {
             Next::Sessions(from) => {
                 let (part, rest) = part_of_sessions(&self.applier.sessions, from);
                 self.next = rest.map_or(Next::Machine(None), Next::Sessions);
-                short(part)
+                if part.len() > RECORD_BYTES_MAX { self.fail() } else { short(part) }
             }
             Next::Machine(from) => {
                 let part = self.applier.machine.save(from.as_deref()).filter(|part| part.bytes.len() < RECORD_BYTES_MAX);

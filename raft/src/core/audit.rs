@@ -71,9 +71,11 @@ impl Core {
         let (since, last) = (self.members.since, self.log.last());
         ensure!(since <= last.index, "found the members of index {since} in force, and the log ends at {last}");
         ensure!(!self.members.keeps_purged(self.log.head().index), "found members in memory that only purged entries name");
-        for index in (since.max(self.log.head().index.next()).0..=last.index.0).map(LogIndex) {
+        // The members before a snapshot are forgotten.
+        let from = self.members.before.first().map_or(since, |(since, _)| *since);
+        for index in (from.max(self.log.head().index.next()).0..=last.index.0).map(LogIndex) {
             if let View::Ready(Payload::Configuration(named)) = self.log.payload(index) {
-                ensure!(**named == self.members.current, "found other members in force than index {index} names");
+                ensure!(**named == *self.members_at(index), "found other members in force than index {index} names");
             }
         }
         Ok(())

@@ -128,7 +128,7 @@ impl Core {
             return;
         }
         if self.log.is_damaged() {
-            self.seek(now, None, out);
+            self.seek_to_lead(now, out);
         } else {
             self.become_leader(now, out);
         }

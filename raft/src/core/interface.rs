@@ -160,6 +160,11 @@ pub enum Effect {
         /// The last entry that it covers.
         last: LogId,
     },
+    /// No member supplies a damaged entry. Take a snapshot once the entry is applied, so that it can be purged.
+    SnapshotWanted {
+        /// The index of the entry.
+        covering: LogIndex,
+    },
     /// Write a part of the leader's snapshot. The driver answers with [`SnapshotInput::Written`], or behind the last part
     /// with [`SnapshotInput::Restored`].
     KeepPart {

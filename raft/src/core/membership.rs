@@ -170,7 +170,14 @@ impl Core {
             self.members.before.clear();
         } else {
             self.members.before.retain(|(since, _)| *since > last);
-            self.members.before.insert(0, (last, members.clone()));
+            // A node that has lost a newer snapshot has forgotten the changes up to that one.
+            let known = self.members.before.first().map_or(self.members.since, |(since, _)| *since);
+            let between = self.log.iter().take_while(|(id, _)| id.index < known).filter(|(id, _)| id.index > last);
+            let changes = between.filter_map(|(id, payload)| match payload {
+                View::Ready(Payload::Configuration(next)) => Some((id.index, Configuration::clone(next))),
+                _ => None,
+            });
+            self.members.before.splice(..0, once((last, members.clone())).chain(changes));
         }
     }
 

@@ -9,8 +9,9 @@
 //!    writes the payloads to its disk
 //! ```
 //!
-//! A follower asks its leader. Without a leader, it asks all voters at each election timeout. While the payload of an
-//! uncommitted entry is lost, the follower acknowledges only the entries before it.
+//! A follower asks its leader. Without a leader, it asks all members at each election timeout. While the payload of an
+//! uncommitted entry is lost, the follower acknowledges only the entries before it. If nobody helps with an entry that the node has
+//! applied already, its own snapshot replaces the entry.
 //!
 //! A leader must serve every entry, so a node with a damaged log leaves campaigning to others at first. If nobody leads for
 //! long, the others may lack entries that it has. It then campaigns, and asks for the payloads before it leads. If a quorum
@@ -52,7 +53,7 @@ pub(super) struct Mending {
 }
 
 impl Core {
-    /// Asks for the next damaged entry: the leader, or all voters if there is none.
+    /// Asks for the next damaged entry: the leader, or all members if there is none.
     #[cold]
     pub(super) fn seek(&mut self, now: LocalTime, leader: Option<NodeId>, out: &mut impl Output) {
         let mending = self.mending.get_or_insert_default();
@@ -65,11 +66,22 @@ impl Core {
         let next = self.log.lost_behind(mending.behind).or_else(|| self.log.lost_behind(LogIndex(0)));
         let Some(first) = next else { return };
         mending.behind = first.index;
-        let body = Body::RequestEntries { first };
-        match leader {
-            Some(leader) => self.send(leader, 0, 0, body, IoId::NOTHING, out),
-            None => self.ask_voters(&body, IoId::NOTHING, out),
+        // The state machine may have applied the entry before it rotted. A snapshot may fail too, so this is repeated, ever more rarely.
+        let is_time = mending.in_vain > PATIENCE && mending.in_vain.is_power_of_two();
+        if is_time && first.index <= self.commit && self.lacks.is_none() {
+            out.push(Effect::SnapshotWanted { covering: first.index });
         }
+        let asked = leader.map_or_else(|| self.membership().members(), |leader| vec![leader]);
+        for member in asked.into_iter().filter(|member| *member != self.config.me.node) {
+            self.send(member, 0, 0, Body::RequestEntries { first }, IoId::NOTHING, out);
+        }
+    }
+
+    /// Asks for the payloads without which an elected candidate cannot lead. It leaves the next campaigns to others, because each of
+    /// its own restarts their timers.
+    pub(super) fn seek_to_lead(&mut self, now: LocalTime, out: &mut impl Output) {
+        self.mending.get_or_insert_default().in_vain = 0;
+        self.seek(now, None, out);
     }
 
     /// Returns whether the log is damaged and nobody has helped for long. A single voter has nobody to wait for.

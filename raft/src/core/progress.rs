@@ -112,14 +112,22 @@ impl Shipment {
     const fn go_to(&mut self, offset: u64) {
         (self.offset, self.next, self.is_reading, self.heartbeats) = (offset, offset, false, 0);
     }
+
+    /// Counts a loss of parts.
+    const fn lose(&mut self) {
+        self.losses = self.losses.saturating_add(1);
+        if self.losses >= LOSSES_MAX {
+            self.asked_for = 0;
+        }
+    }
 }
 
 /// The first value of [`Shipment::patience`], and the last.
 const PATIENCE: (u32, u32) = (4, 1_024);
 
-/// A repair ends after so many losses without an advance, because the follower gets no entries meanwhile. It then asks again.
-/// [`Shipment::patience`] reaches its last value before.
-const REPAIR_LOSSES_MAX: u32 = 10;
+/// A transfer is stuck after so many losses without an advance. The leader then keeps no entries for it. A repair ends, because the
+/// follower gets no entries meanwhile, and the follower asks again. [`Shipment::patience`] reaches its last value before.
+const LOSSES_MAX: u32 = 10;
 
 impl Progress {
     /// The progress of a follower about which nothing is known. `next` follows the end of the leader's log.
@@ -196,6 +204,11 @@ impl Progress {
         true
     }
 
+    /// Returns whether a snapshot is on its way and has not advanced for long.
+    pub(super) const fn is_stuck(&self) -> bool {
+        matches!(self.mode, Mode::Snapshot(Shipment { losses: LOSSES_MAX.., .. }))
+    }
+
     /// Takes the next part of the snapshot that must be read, if there is one.
     pub fn take_wanted_part(&mut self) -> Option<(LogId, u64)> {
         let Mode::Snapshot(shipment) = &mut self.mode else { return None };
@@ -239,7 +252,10 @@ impl Progress {
         if (shipment.offset..=shipment.next).contains(&offset) {
             (shipment.offset, shipment.heartbeats) = (offset, 0);
         } else {
-            // The follower was restarted, or has more parts from an earlier attempt.
+            // The follower was restarted, could not write a part, or has more parts from an earlier attempt.
+            if offset < shipment.offset {
+                shipment.lose();
+            }
             shipment.go_to(offset);
         }
         shipment.patience = PATIENCE.0;
@@ -349,10 +365,7 @@ impl Progress {
                 if lost {
                     shipment.go_to(shipment.offset);
                     shipment.patience = (2 * shipment.patience).min(PATIENCE.1);
-                    shipment.losses = shipment.losses.saturating_add(1);
-                    if shipment.losses >= REPAIR_LOSSES_MAX {
-                        shipment.asked_for = 0;
-                    }
+                    shipment.lose();
                 }
                 lost
             }

@@ -144,12 +144,13 @@ impl Core {
     }
 
     /// An index behind which the log is still needed: followers that receive a snapshot go on there. Those that are not heard
-    /// any more do not count, or the log would grow for ever.
+    /// any more or cannot store it do not count, or the log would grow for ever.
     fn needed_behind(&self, now: LocalTime) -> LogIndex {
         let Role::Leader(leader) = &self.role else { return LogIndex(u64::MAX) };
         let span_ns = self.config.timing.election_timeout_max_ns;
         let heard = leader.followers.iter().filter(|(_, progress)| progress.heard_at.is_within_ns(span_ns, now));
-        heard.filter_map(|(_, progress)| progress.snapshot()).map(|last| last.index).min().unwrap_or(LogIndex(u64::MAX))
+        let going_on = heard.filter(|(_, progress)| !progress.is_stuck());
+        going_on.filter_map(|(_, progress)| progress.snapshot()).map(|last| last.index).min().unwrap_or(LogIndex(u64::MAX))
     }
 
     fn purge(&mut self, through: LogId, out: &mut impl Output) {
@@ -168,8 +169,8 @@ impl Core {
     /// Takes a snapshot over that covers more than the node has committed, or a damaged entry. A log that lacks its last entry
     /// begins anew behind it.
     fn take_over(&mut self, now: LocalTime, asked: Option<Envelope>, last: LogId, hash: u64, out: &mut impl Output) {
-        if !matches!(self.role, Role::Follower(_)) {
-            return; // The node has campaigned meanwhile. The next leader will feed it again.
+        if !matches!(self.role, Role::Follower(_)) && last.index > self.commit {
+            return; // The node has campaigned meanwhile, with its present log. The next leader will feed it again.
         }
         // A crash may take the term from the log, and leave a snapshot or a database with entries of that term.
         if last.term > self.hard.term {

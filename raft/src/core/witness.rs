@@ -28,6 +28,11 @@ impl Core {
         self.members.is_witness(self.config.me.node)
     }
 
+    /// True if the log's members are from before this node's incarnation. It may be another kind of member than they say.
+    pub(crate) fn is_ahead_of_members(&self) -> bool {
+        self.members.incarnation(self.config.me.node) < self.config.me.incarnation
+    }
+
     /// True for a witness that has led for long, and nobody has taken over.
     #[inline]
     pub(super) fn is_useless(&self) -> bool {

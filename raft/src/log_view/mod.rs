@@ -7,6 +7,7 @@
 
 mod audit;
 mod cache;
+mod hashes;
 #[cfg(feature = "mutants")]
 mod mutants;
 
@@ -65,6 +66,8 @@ pub struct LogView {
     correction: u64,
     /// Hashes are right from this index on, whatever is lost before it: [`Self::know_hash`].
     known_from: Option<LogIndex>,
+    /// An earlier index whose hash is right too, with lost entries between the two.
+    known_before: Option<LogIndex>,
     slots: SharedVec<Slot>,
     /// One for each slot; `None` if the payload is not in memory.
     payloads: SharedVec<Option<Payload>>,
@@ -131,16 +134,6 @@ impl LogView {
     #[must_use]
     pub fn hash_at(&self, index: LogIndex) -> Option<u64> {
         if index == self.head.index { Some(self.head_hash) } else { self.slot(index).map(|slot| slot.hash ^ self.correction) }
-    }
-
-    /// Corrects all hashes of a log that began behind a head. `hash` is the hash of the whole log up to an index. Nothing
-    /// changes if the log does not reach that index.
-    pub fn know_hash(&mut self, index: LogIndex, hash: u64) {
-        // If a later hash is known, those before it become right when the lost entries between them are mended.
-        let Some(partial) = self.hash_at(index).filter(|_| self.known_from <= Some(index)) else { return };
-        self.head_hash ^= partial ^ hash;
-        self.correction ^= partial ^ hash;
-        self.known_from = Some(index);
     }
 
     /// Returns whether the log holds exactly this entry.
@@ -214,6 +207,7 @@ impl LogView {
             let (Some(payload), Ok(at)) = (payload, self.lost.binary_search(&id.index)) else { continue };
             let Some(position) = self.position(id.index).filter(|_| self.holds(*id)) else { continue };
             self.lost.remove(at);
+            self.correct_hashes(*id, payload);
             self.take_back(position, *id, payload);
             mended.push(*id);
         }
@@ -221,17 +215,6 @@ impl LogView {
     }
 
     fn take_back(&mut self, position: usize, id: LogId, payload: &Payload) {
-        let before = self.hash_at(id.index.prev()).unwrap_or_default();
-        let wrong = self.hash_at(id.index).unwrap_or_default() ^ prefix_hash(before, id, payload.digest());
-        // The hash of an entry that was damaged when the node started leaves its payload out, and so do all hashes behind it. If
-        // one of those was corrected since, all before the entry are wrong instead.
-        if wrong != 0 {
-            let is_corrected = self.known_from >= Some(id.index);
-            self.head_hash ^= if is_corrected { wrong } else { 0 };
-            for at in if is_corrected { 0..position } else { position..self.slots.len() } {
-                self.slots.get_mut(at).into_iter().for_each(|slot| slot.hash ^= wrong);
-            }
-        }
         if let Some(slot) = self.slots.get_mut(position) {
             slot.payload_bytes = payload.len_bytes();
         }
@@ -315,7 +298,8 @@ impl LogView {
         let Some(gone) = through.index.0.checked_sub(self.head.index.0) else { return };
         let gone = usize::try_from(gone).unwrap_or(usize::MAX);
         let (head_hash, correction) = (self.hash_at(through.index).unwrap_or_default(), self.correction);
-        let mut rest = Self { head_hash, correction, known_from: self.known_from, ..Self::behind(through) };
+        let mut rest =
+            Self { head_hash, correction, known_from: self.known_from, known_before: self.known_before, ..Self::behind(through) };
         for (slot, payload) in self.slots.iter().zip(self.payloads.iter()).skip(gone) {
             rest.last = LogId { term: slot.term, index: rest.last.index.next() };
             rest.slots.push(slot.clone());

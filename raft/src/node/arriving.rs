@@ -22,7 +22,7 @@ use crate::store::snapshot::SnapshotFault;
 
 /// The bytes that a leader may send without an answer. As many again may wait for the disk while parts are answered.
 pub(super) const fn room_bytes(limits: &Limits) -> u64 {
-    3 * limits.append_bytes_max
+    limits.append_bytes_max.saturating_mul(3)
 }
 
 /// A leader's snapshot, some parts of which have arrived.
@@ -63,7 +63,7 @@ impl<S: StateMachine> Arriving<S> {
     /// Takes a part if it is the next one and there is room for it.
     pub fn take(&mut self, asked: Envelope, offset: u64, bytes: Bytes) {
         (self.asked, self.owes_answer) = (asked, true);
-        if offset == self.arrived && !bytes.is_empty() && self.waiting_bytes() < 2 * self.room_bytes {
+        if offset == self.arrived && !bytes.is_empty() && self.waiting_bytes() < self.room_bytes.saturating_mul(2) {
             self.arrived = self.arrived.saturating_add(bytes.len() as u64);
             self.parts.push_back(bytes);
         }

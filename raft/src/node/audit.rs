@@ -87,7 +87,7 @@ impl<S: StateMachine> Node<S> {
             ensure!(found <= most, "found {found} bytes of commands that are not applied, expected at most {most}");
         }
         let keeps_state = core.is_witness() && running.is_other_kind() && core.present_members().0 < applied;
-        ensure!(!keeps_state, "found a witness with a state machine");
+        ensure!(!keeps_state || core.is_ahead_of_members(), "found a witness with a state machine");
         let (forwards, forwards_max) = (running.waiting.forwards(), running.forwards_max);
         ensure!(forwards <= forwards_max, "found {forwards} forwarded commands, expected at most {forwards_max}");
         running.seat.here().map_or(Ok(()), Applier::audit)

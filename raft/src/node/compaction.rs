@@ -183,11 +183,12 @@ impl<S: StateMachine> Running<S> {
         self.core.durable_log().index.min(self.core.commit_index())
     }
 
-    /// Removes the snapshots that newer ones replace. One that is being sent stays until the next call.
+    /// Removes the snapshots that newer ones replace. One that is being sent stays until the next call. So does the one that the
+    /// core offers: it may have ignored a leader's newer one during a campaign.
     fn remove_old_snapshots(&mut self, config: &Config) {
         let settled = self.settled();
         let Self { core, snapshots, .. } = self;
         let retained = usize::try_from(config.snapshots.retained).unwrap_or(usize::MAX);
-        snapshots.retain(retained, settled, |last| core.is_sending(last));
+        snapshots.retain(retained, settled, |last| core.is_sending(last) || last == core.snapshot());
     }
 }

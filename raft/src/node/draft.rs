@@ -2,8 +2,6 @@
 //!
 //! Not here: the order of all operations on snapshots ([`super::snapshots`]).
 
-use std::mem;
-
 use bytes::Bytes;
 
 use super::arriving::Arriving;
@@ -38,7 +36,7 @@ pub(super) enum Step<S> {
 #[derive(Clone, Debug)]
 pub(super) enum Source<S> {
     /// This node's state machine, and the bytes that are not written yet.
-    State(Box<Saving<S>>, Vec<u8>),
+    State(Box<Saving<S>>, Bytes),
     Leader(Box<Arriving<S>>),
 }
 
@@ -62,13 +60,16 @@ impl<S: StateMachine> Draft<S> {
 }
 
 /// The next bytes of a snapshot, and whether they are the last ones. Those may be none. `begun` has the bytes that are not written yet.
-pub(super) fn piece_of_state<S: StateMachine>(saving: &mut Saving<S>, begun: &mut Vec<u8>, len: usize) -> (Bytes, bool) {
-    while begun.len() < len {
-        let Some((first, rest)) = saving.next_pieces() else { return (mem::take(begun).into(), true) };
-        put_record_of([&first, &rest], begun);
+pub(super) fn piece_of_state<S: StateMachine>(saving: &mut Saving<S>, begun: &mut Bytes, len: usize) -> (Bytes, bool) {
+    // A part may be as long as thousands of pieces. It is copied once.
+    if begun.len() < len {
+        let mut bytes = Vec::with_capacity(len + 2 * PART_BYTES);
+        bytes.extend_from_slice(&std::mem::take(begun));
+        while bytes.len() < len {
+            let Some((first, rest)) = saving.next_pieces() else { return (bytes.into(), true) };
+            put_record_of([&first, &rest], &mut bytes);
+        }
+        *begun = bytes.into();
     }
-    let mut next = Vec::with_capacity(len + 2 * PART_BYTES);
-    next.extend_from_slice(&begun[len..]);
-    begun.truncate(len);
-    (mem::replace(begun, next).into(), false)
+    (begun.split_to(len), false)
 }

@@ -265,6 +265,10 @@ impl<S: StateMachine> Node<S> {
     /// Takes the end of an operation that is not the log's. False if it is the log's.
     #[cold]
     fn take_beside(&mut self, now: LocalTime, op: OpId, result: &Result<DiskReply, DiskError>, out: &mut Effects<Self>) -> bool {
+        if let failed @ Some(_) = self.store.note_end(op, result, out) {
+            self.on_store_event(now, failed, out);
+            return true;
+        }
         match &mut self.phase {
             NodePhase::Restoring(_) => {
                 let NodePhase::Restoring(booting) = std::mem::replace(&mut self.phase, NodePhase::Recovering) else {
@@ -425,6 +429,7 @@ impl<S: StateMachine> core::Output for EffectSink<'_, S> {
             core::Effect::Mend { entries } => self.store.mend(entries),
             core::Effect::ReadPart { to, last, offset } => self.snapshots.want(to, last, offset),
             core::Effect::SnapshotDamaged { last } => self.snapshots.replace(last),
+            core::Effect::SnapshotWanted { covering } => self.snapshots.take_by(covering),
             core::Effect::KeepPart { asked, part } => self.snapshots.receive(&asked, *part),
             core::Effect::Proposed { ticket: NOBODY, .. } | core::Effect::Refused { ticket: NOBODY, .. } => {}
             core::Effect::Proposed { ticket, id } => self.waiting.add_proposal(id, ticket),

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! One file is written at a time, and one part is read for a follower. Both run beside the log's own writes. A failure costs
-//! only the snapshot: the log does not depend on it before it is whole.
+//! only the snapshot: the log does not depend on it before it is whole. A failed sync of the folder stops the store, though.
 //!
 //! A file is written in pieces, and the next piece is made while the disk writes one. Long pieces are synced now and then, with all
 //! before them. A node that takes a snapshot shares its disk with the commits ([`super::turns`]). A follower that needs a leader's
@@ -172,6 +172,11 @@ impl<S: StateMachine> Snapshots<S> {
         self.due = LogIndex(1);
     }
 
+    /// Lets the next snapshot be taken once this index is applied, at the latest.
+    pub fn take_by(&mut self, index: LogIndex) {
+        self.due = self.due.min(index);
+    }
+
     /// Lets no further snapshot become due by its entries.
     pub const fn take_no_more(&mut self) {
         self.due = LogIndex(u64::MAX);
@@ -216,7 +221,7 @@ impl<S: StateMachine> Snapshots<S> {
         let saving = self.take_wrongly(config, saving, last);
         let mut bytes = Vec::new();
         put_record(&header.encode(), &mut bytes);
-        let source = Source::State(Box::new(saving), bytes);
+        let source = Source::State(Box::new(saving), bytes.into());
         self.draft = Some(Draft { last, bytes: 0, unsynced: 0, step: Step::Create, source });
         self.turns = Turns::default();
         true
@@ -570,14 +575,14 @@ impl<S: StateMachine> Snapshots<S> {
         Ok(())
     }
 
-    /// Removes old snapshots, except those that are being sent. The newest `count` stay. Only those up to `settled` are
+    /// Removes old snapshots, except those that are needed. The newest `count` stay. Only those up to `settled` are
     /// counted, because the log that a crash leaves may not fit the others.
-    pub fn retain(&mut self, count: usize, settled: LogIndex, is_being_sent: impl Fn(LogId) -> bool) {
+    pub fn retain(&mut self, count: usize, settled: LogIndex, is_needed: impl Fn(LogId) -> bool) {
         let counted = self.kept_up_to(settled);
         let old = self.kept.drain(..counted.saturating_sub(count));
-        let (sent, gone): (Files, Files) = old.partition(|(last, _)| is_being_sent(*last));
+        let (needed, gone): (Files, Files) = old.partition(|(last, _)| is_needed(*last));
         self.garbage.extend(gone.into_iter().map(|(last, _)| file_name(last)));
-        self.kept.splice(..0, sent);
+        self.kept.splice(..0, needed);
     }
 }
 

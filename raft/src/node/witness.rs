@@ -35,7 +35,7 @@ impl<S: StateMachine> Node<S> {
         let Some(applier) = running.seat.here_mut() else { return };
         match applier.witness() {
             // The change may still be undone until it is applied.
-            None if since <= applier.applied() => {
+            None if since <= applier.applied() && !running.core.is_ahead_of_members() => {
                 // The next job stays, because its entries follow the same index.
                 *applier = Applier::of_witness(self.config.machine.fresh(), &self.config.raft.limits, applier.applied(), now);
             }

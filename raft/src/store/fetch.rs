@@ -63,13 +63,13 @@ impl Fetch {
         self.under_way.is_some()
     }
 
-    /// The next read, if none is under way and a request waits.
-    pub(super) fn next(&mut self, places: &Places) -> Option<DiskOp> {
+    /// The next read, if none is under way and a request waits. `last` is the last entry that was written.
+    pub(super) fn next(&mut self, places: &Places, last: LogIndex) -> Option<DiskOp> {
         while self.under_way.is_none() {
             let id = self.wanted.pop_front()?;
             let read = Read { id, places: places.run(id.index, READ_BYTES), is_repeated: false };
-            // An entry has no place if it was purged after the request.
-            if !read.places.is_empty() {
+            // An entry may have been purged or truncated after the request.
+            if !read.places.is_empty() && id.index <= last {
                 let op = read.op();
                 self.under_way = Some(read);
                 return Some(op);
@@ -188,15 +188,15 @@ mod tests {
             fetch.want(id);
         }
         let read = |offset, len: usize| DiskOp::Read { file: SEGMENT.file_name(), offset, len: len as u64 };
-        assert_eq!(fetch.next(&places), Some(read(512, both.len())));
-        assert!(fetch.is_under_way() && fetch.next(&places).is_none(), "one at a time");
+        assert_eq!(fetch.next(&places, LogIndex(u64::MAX)), Some(read(512, both.len())));
+        assert!(fetch.is_under_way() && fetch.next(&places, LogIndex(u64::MAX)).is_none(), "one at a time");
         fetch.want(LogId::new(2, 3));
         let all = [(1, 1), (1, 2), (2, 3), (2, 4), (2, 5)].map(|(term, index)| (LogId::new(term, index), true));
         assert_eq!(ids(fetch.clone().done(&both)), all);
         assert_eq!(ids(fetch.done(&first)), all[..3], "the second may not be written yet");
-        assert_eq!(fetch.next(&places), Some(read(512 + first.len() as u64, second.len())));
+        assert_eq!(fetch.next(&places, LogIndex(u64::MAX)), Some(read(512 + first.len() as u64, second.len())));
         assert_eq!(ids(fetch.done(&second)), all[3..]);
-        assert_eq!(fetch.next(&places), None, "nobody was noted twice");
+        assert_eq!(fetch.next(&places, LogIndex(u64::MAX)), None, "nobody was noted twice");
     }
 
     /// A frame of an earlier leader, a frame with only a truncation, and a frame with new entries. The one in the middle is
@@ -213,7 +213,7 @@ mod tests {
         }
         let mut fetch = Fetch::default();
         fetch.want(LogId::new(1, 2));
-        fetch.next(&places);
+        fetch.next(&places, LogIndex(u64::MAX));
         assert_eq!(ids(fetch.done(&bytes)), [(1, 1), (1, 2), (2, 3)].map(|(term, index)| (LogId::new(term, index), true)));
     }
 
@@ -237,7 +237,7 @@ mod tests {
         ] {
             let mut fetch = Fetch::default();
             fetch.want(LogId::new(1, 1));
-            let read = fetch.next(&places);
+            let read = fetch.next(&places, LogIndex(u64::MAX));
             assert!(matches!(fetch.done(&bytes), Fetched::Again(again) if Some(&again) == read.as_ref()));
             assert_eq!(ids(fetch.clone().done(&bytes)), found);
             assert_eq!(ids(fetch.done(&first)).len(), 3, "the medium is well");
@@ -249,12 +249,12 @@ mod tests {
         let (mut places, [first, _]) = frames();
         let mut fetch = Fetch::default();
         fetch.want(LogId::new(1, 3));
-        fetch.next(&places);
+        fetch.next(&places, LogIndex(u64::MAX));
         assert!(matches!(fetch.done(&first), Fetched::Again(_)));
         assert_eq!(ids(fetch.done(&first)), [(LogId::new(1, 3), false)]);
         places.purge(LogIndex(3));
         fetch.want(LogId::new(1, 1));
         fetch.want(LogId::new(2, 4));
-        assert!(matches!(fetch.next(&places), Some(DiskOp::Read { offset, .. }) if offset > 512));
+        assert!(matches!(fetch.next(&places, LogIndex(u64::MAX)), Some(DiskOp::Read { offset, .. }) if offset > 512));
     }
 }

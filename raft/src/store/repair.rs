@@ -254,9 +254,8 @@ impl Planner {
     /// Sets all unknown files aside. The log needs none of them, whatever else is wrong. False if there are none: then a
     /// snapshot is all that is left.
     fn set_unknown_aside(&mut self) -> bool {
-        let is_known = |file: &FileName| !matches!(Owner::of(file), Owner::Foreign | Owner::Hidden | Owner::Unknown);
         let mut unknown = self.listing();
-        unknown.retain(|(file, _)| !is_known(file));
+        unknown.retain(|(file, _)| matches!(Owner::of(file), Owner::Hidden | Owner::Unknown));
         let found = !unknown.is_empty();
         for (file, _) in unknown {
             let against = StoreError::UnknownFile { file: file.clone() };

@@ -89,12 +89,7 @@ impl Group {
 
     /// Damages the payload of a command on a member's disk.
     pub fn rot(&mut self, at: usize, command: &[u8]) {
-        let mut files = self.members[at].files.values_mut();
-        let place = files.find_map(|bytes| {
-            let at = bytes.windows(command.len()).position(|window| window == command)?;
-            bytes.get_mut(at)
-        });
-        *place.expect("the command is on this disk") ^= 1;
+        self.members[at].rot(command);
     }
 
     pub fn restart(&mut self, at: usize) {

@@ -26,6 +26,7 @@ mod jobs;
 mod log_time;
 
 mod shipments;
+
 mod slow_disk;
 
 mod follower_reads;
@@ -45,6 +46,10 @@ mod mending;
 mod persisted;
 
 mod snapshots;
+
+mod late_snapshots;
+
+mod folder_syncs;
 
 mod compat_ready;
 

@@ -44,7 +44,8 @@ pub struct Member<S: StateMachine> {
     pub boot: Boot,
     pub config: NodeConfig<S>,
     pub files: BTreeMap<FileName, Vec<u8>>,
-    disk: VecDeque<(OpId, DiskOp)>,
+    /// The operations that have not ended.
+    pub disk: VecDeque<(OpId, DiskOp)>,
     /// Lets one of the next operations on a snapshot fail: so many later ones succeed before it.
     pub fails_at: Option<(u64, DiskError)>,
     /// The number of bytes that all files may have together.
@@ -164,6 +165,15 @@ impl<S: StateMachine> Member<S> {
         true
     }
 
+    /// Damages the payload of a command on the disk.
+    pub fn rot(&mut self, command: &[u8]) {
+        let place = self.files.values_mut().find_map(|bytes| {
+            let at = bytes.windows(command.len()).position(|window| window == command)?;
+            bytes.get_mut(at)
+        });
+        *place.expect("the command is on this disk") ^= 1;
+    }
+
     /// The length of all files together.
     pub fn used(&self) -> usize {
         self.files.values().map(Vec::len).sum()
@@ -233,6 +243,8 @@ pub fn config<S>(id: u64, voters: u64, machine: S) -> NodeConfig<S> {
     let mut raft = Config { forward_proposals: true, initialize: true, ..Config::new(ClusterId(1), NodeId(id), voters) };
     raft.limits.log_cache_bytes_max = u64::MAX;
     raft.snapshots.trailing_entries = 0;
+    // The files are in memory, and some tests copy them at each step.
+    raft.log.segment_bytes = 4 << 20;
     NodeConfig { raft, machine }
 }
 

@@ -3,13 +3,16 @@
 //! The storm covers the same with faults (`sim/scenarios/disks`).
 
 use bytes::Bytes;
-use squall_raft::message::Body;
+use squall_raft::applier::kv::Kv;
+use squall_raft::membership::Change;
+use squall_raft::message::{Body, Envelope, Message};
 use squall_raft::node::request::{Reply, Request};
 use squall_raft::observation::Observation;
-use squall_raft::types::{LogIndex, SessionId};
+use squall_raft::process::Input;
+use squall_raft::types::{ClusterId, LogId, LogIndex, NodeId, Peer, SessionId, Term};
 
 use crate::group::{ALL, Group};
-use crate::member::command;
+use crate::member::{Member, command};
 
 /// A leader, and four commands that every member has applied.
 fn settled() -> Group {
@@ -176,4 +179,53 @@ fn a_follower_without_room_for_a_repair_asks_for_a_snapshot() {
     assert_eq!((group.members[1].halted, group.lost(1)), (None, vec![4]));
     let has_tried = group.members[0].observed.iter().any(|seen| matches!(seen, Observation::SnapshotDropped { .. }));
     assert!(has_tried, "the leader was asked, though its state machine has no snapshots");
+}
+
+#[test]
+fn the_only_voter_gets_an_entry_from_a_learner() {
+    let mut group = Group::new(1);
+    group.lead(0);
+    group.join(1);
+    group.members[0].ask(1, Request::Change(Change::default().learner(NodeId(2))));
+    group.members[0].ask(2, Request::Register);
+    group.deliver();
+    group.members[0].command(3, SessionId(3), 1, b"-first-");
+    (0..9).for_each(|_| group.tick());
+    group.rot(0, b"-first-");
+    group.restart(0);
+    assert_eq!(group.lost(0).len(), 1);
+    assert_eq!(group.leader(20), Some(0));
+}
+
+/// Its votes would restart the others' timers before these ever end.
+#[test]
+fn a_damaged_member_that_cannot_lead_leaves_campaigns_to_those_of_a_lower_priority() {
+    let mut group = settled();
+    group.rot(0, b"-first-");
+    group.members[0].config.raft.elections.priority = 3;
+    group.members[1..].iter_mut().for_each(|member| member.config.raft.elections.priority = 1);
+    group.hears = |_| false;
+    (0..3).for_each(|at| group.restart(at));
+    (0..9).for_each(|_| group.wake(0));
+    group.hears = |body| !matches!(body, Body::Entries { .. });
+    group.wake(0);
+    assert!(matches!(group.leader(60), Some(1 | 2)));
+}
+
+/// The leader finds the rot when it reads the entry for another node. Nobody else has it.
+#[test]
+fn a_snapshot_replaces_an_entry_that_rots_after_it_was_applied() {
+    let mut member = Member::new(1, 1, Kv::default());
+    member.limit_cache(0);
+    member.answers(Request::Register);
+    member.answers(command(SessionId(2), 1, b"-first-"));
+    member.rot(b"-first-");
+    let [from, to] = [2, 1].map(|node| Peer { node: NodeId(node), ..Peer::default() });
+    let envelope = Envelope { cluster: ClusterId(1), from, to, term: Term(1), ..Envelope::default() };
+    let message = Message { envelope, body: Body::RequestEntries { first: LogId::new(1, 3) } };
+    member.input(Input::Message { from: from.node, message });
+    member.disk_works();
+    assert!(member.node.core().expect("it runs").log().is_damaged());
+    (0..9).for_each(|_| member.lead());
+    assert!(matches!(member.answers(Request::Register), Reply::Registered { .. }));
 }

@@ -69,6 +69,23 @@ fn a_slow_repair_goes_on_while_the_follower_asks_for_it() {
     assert_eq!(sessions_of_parts(&member).len(), 1, "it never begins again");
 }
 
+/// Its disk has no room for the second part, so it begins again and again.
+#[test]
+fn a_follower_that_cannot_store_a_snapshot_does_not_keep_the_log() {
+    for (attempts, head) in [(3, 1), (12, 2)] {
+        let mut member = leader_with_snapshot();
+        let last = LogId::new(1, 1);
+        hear(&mut member, 3, LACKS_FIRST);
+        for offset in std::iter::repeat_n([9, 0], attempts).flatten() {
+            hear(&mut member, 3, Body::SnapshotAck { last, offset, damaged: false });
+        }
+        member.ask(1, Request::Register);
+        hear(&mut member, 2, Body::Appended { matched: LogIndex(2) });
+        assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(2) });
+        assert_eq!(member.node.core().expect("it runs").log().head().index, LogIndex(head), "after {attempts} attempts");
+    }
+}
+
 /// No honest member does that.
 #[test]
 fn a_follower_that_rejects_the_beginning_of_the_log_gets_no_snapshot() {

@@ -127,6 +127,33 @@ fn a_witness_needs_an_empty_folder_to_become_a_replica() {
     assert!(!members.is_voter(NodeId(4)), "it never catches up");
 }
 
+/// It gets the old entries that name it a witness before those that add it again.
+#[test]
+fn a_witness_that_returns_as_a_replica_keeps_its_new_state() {
+    let mut group = with_witness();
+    write(&mut group, 0, 1, b"-one-");
+    group.members.iter_mut().for_each(|member| member.config.raft.limits.append_entries_max = 1);
+    group.restart(0);
+    group.is_down[1] = true;
+    assert_eq!(group.leader(99), Some(0));
+    group.is_down[1] = false;
+    (0..9).for_each(|_| group.tick());
+    assert!(matches!(answer(&mut group, 0, Request::Change(Change::default().without(NodeId(4)))), Reply::Changed { .. }));
+    group.is_down[WITNESS] = true;
+    group.members[0].ask(9, Request::Change(Change::default().voter(NodeId(4))));
+    group.deliver();
+    let members = |group: &Group| group.members[0].node.core().expect("it runs").membership().clone();
+    group.members[WITNESS].config.raft.me.incarnation = members(&group).incarnation(NodeId(4));
+    group.members[WITNESS].files.clear();
+    group.restart(WITNESS);
+    group.is_down[WITNESS] = false;
+    (0..20).for_each(|_| group.tick());
+    write(&mut group, 0, 2, b"-two-");
+    (0..9).for_each(|_| group.tick());
+    assert!(members(&group).is_voter(NodeId(4)));
+    assert_eq!(group.told(WITNESS), b"-one--two-");
+}
+
 #[test]
 fn reads_at_a_replica_do_not_use_up_the_term_of_a_witness() {
     let mut group = with_witness();

@@ -236,7 +236,7 @@ impl Output for Pending {
             Effect::Campaigning { .. } | Effect::Forwarded { .. } => {}
             Effect::Refused { ticket, why } => self.turn_away(ticket, why),
             // All payloads stay in memory, because this interface never evicts them. So none is lost, either.
-            Effect::Fetch { .. } | Effect::Mend { .. } => {}
+            Effect::Fetch { .. } | Effect::Mend { .. } | Effect::SnapshotWanted { .. } => {}
             // The snapshot is in memory, so it was damaged on its way. The core sends it again.
             Effect::SnapshotDamaged { .. } => {}
             Effect::Observe(observation) => {

@@ -17,9 +17,11 @@
 //! Not here: the choice of the next write (`log`), the bytes ([`super::format`]), the boot ([`super::recovery`]).
 
 mod audit;
+mod folder_syncs;
 mod log;
-
 mod zeroing;
+
+use std::collections::VecDeque;
 
 use bytes::Bytes;
 
@@ -64,6 +66,8 @@ pub struct Wal {
     mending: Option<OpId>,
     /// The operation that a recovery will request next, started early.
     ahead: Option<Ahead>,
+    /// Syncs of the folder. Only the first one is under way.
+    folder_syncs: VecDeque<OpId>,
     state: WalState,
 }
 
@@ -96,6 +100,7 @@ impl Wal {
             reading: None,
             mending: None,
             ahead: None,
+            folder_syncs: VecDeque::new(),
             state: WalState::Recovering(Box::new(recovery)),
         };
         wal.start(first, out);
@@ -193,16 +198,16 @@ impl Wal {
         }
         if let WalState::Open(log) = &mut self.state
             && log.fetch.is_wanted()
-            && let Some(read) = log.fetch.next(&log.places)
+            && let Some(read) = log.fetch.next(&log.places, log.written_entries().1)
         {
             self.start_reading(read, out);
         }
     }
 
-    /// Starts an operation that is not the log's. Its end is the caller's.
+    /// Starts an operation that is not the log's. Its end is the caller's, after [`Self::note_end`].
     pub(crate) fn start_beside(&mut self, what: DiskOp, out: &mut impl Output) -> OpId {
         let op = self.next_op();
-        out.start(op, what);
+        self.issue(op, what, out);
         op
     }
 
@@ -252,6 +257,9 @@ impl Wal {
 
     /// Takes the end of an operation. An end from another boot, or one that is not awaited, changes nothing.
     pub fn disk_done(&mut self, op: OpId, result: Result<DiskReply, DiskError>, out: &mut impl Output) -> Option<StoreEvent> {
+        if let Some(failed) = self.note_end(op, &result, out) {
+            return Some(failed);
+        }
         if self.reading == Some(op) {
             return self.read_done(result, out);
         }
@@ -323,7 +331,7 @@ impl Wal {
         assert!(self.waiting_for.is_none(), "one operation at a time");
         let op = self.next_op();
         self.waiting_for = Some(op);
-        out.start(op, what);
+        self.issue(op, what, out);
     }
 
     fn start_reading(&mut self, what: DiskOp, out: &mut impl Output) {

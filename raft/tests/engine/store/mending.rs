@@ -134,24 +134,31 @@ fn a_repair_may_fail_or_end_at_any_point() {
     for nth in 0.. {
         let (mut log, _) = Log::boot(rotten.clone(), 2);
         log.wal.mend(vec![entry(5)]);
-        let mut failed = false;
+        let mut failed = None;
         log.work(|at, disk, op| {
-            failed |= at == nth;
+            failed = failed.take().or_else(|| (at == nth).then(|| op.clone()));
             Some(if at == nth { Err(DiskError::NoSpace) } else { disk.carry_out(op) })
         });
-        if !failed {
-            break;
-        }
+        let Some(failed) = failed else { break };
         steps += 1;
         let told = |payload| [StoreEvent::Fetched(vec![StoredEntry { id: entry(5).id, payload }])];
-        assert_eq!(std::mem::take(&mut log.events), told(None), "after a failure of operation {nth}");
-        log.wal.mend(vec![entry(5)]);
-        let mut is_synced = false;
-        log.work(|_, disk, op| {
-            is_synced |= matches!(op, DiskOp::SyncDir);
-            Some(disk.carry_out(op))
-        });
-        assert_eq!((is_synced, &log.events[..]), (true, &told(Some(entry(5).payload))[..]), "after a failure of operation {nth}");
+        if failed == DiskOp::SyncDir {
+            // The name of a new segment may be lost with that of the repaired one.
+            assert!(matches!(log.events[..], [StoreEvent::Failed(_)]), "{:?}", log.events);
+        } else {
+            assert_eq!(std::mem::take(&mut log.events), told(None), "after a failure of operation {nth}");
+            log.wal.mend(vec![entry(5)]);
+            let mut is_synced = false;
+            log.work(|_, disk, op| {
+                is_synced |= matches!(op, DiskOp::SyncDir);
+                Some(disk.carry_out(op))
+            });
+            assert_eq!(
+                (is_synced, &log.events[..]),
+                (true, &told(Some(entry(5).payload))[..]),
+                "after a failure of operation {nth}"
+            );
+        }
         for seed in 0..20 {
             let (mut log, _) = Log::boot(rotten.clone(), 2);
             log.wal.mend(vec![entry(5)]);
@@ -187,4 +194,46 @@ fn a_damaged_entry_that_another_one_has_replaced_does_no_harm() {
     log.wal.mend(vec![other]);
     log.work(|_, disk, op| Some(disk.carry_out(op)));
     assert_eq!(lost(&Log::boot(log.disk, 3).1), []);
+}
+
+/// A start accepts such a purge, so the segment must not count as hopeless.
+#[test]
+fn a_purge_whose_name_of_a_snapshot_is_damaged_stops_no_repair() {
+    let (mut log, _) = Log::boot(Disk::default(), 1);
+    log.append(1);
+    log.wal.publish(IoId { boot: BootNumber(1), seq: 2 }, entry(1).id, Bytes::from(vec![77; 60]));
+    log.wal.persist(IoId { boot: BootNumber(1), seq: 3 }, Persist::Append([entry(2)].into()));
+    log.work(|_, disk, op| Some(disk.carry_out(op)));
+    log.wal.persist(IoId { boot: BootNumber(1), seq: 4 }, Persist::Append([entry(3)].into()));
+    log.work(|_, disk, op| Some(disk.carry_out(op)));
+    let mut files = log.disk.contents();
+    for fill in [77, 2] {
+        let at = files[0].1.windows(60).position(|window| window.iter().all(|byte| *byte == fill));
+        files[0].1[at.expect("it is in the first segment")] ^= 1;
+    }
+    let (mut log, recovered) = Log::boot(Disk::holding(files.iter().map(|(name, bytes)| (name, bytes.clone()))), 2);
+    assert_eq!(lost(&recovered), [2]);
+    log.wal.mend(vec![entry(2)]);
+    log.work(|_, disk, op| Some(disk.carry_out(op)));
+    assert_eq!(lost(&Log::boot(log.disk, 3).1), []);
+}
+
+/// The request waits behind another read. Meanwhile a leader's snapshot replaces the log, and its segments are removed.
+#[test]
+fn an_entry_that_was_truncated_is_not_read_back() {
+    let (mut log, _) = Log::boot(damaged(&[]).0, 2);
+    let id = |seq| IoId { boot: BootNumber(2), seq };
+    [1, 20].into_iter().for_each(|index| log.wal.fetch(entry(index).id));
+    log.wal.flush(&mut log.under_way);
+    let first_read = log.under_way.remove(0);
+    log.wal.persist(id(1), Persist::Truncate { last: LogIndex(9) });
+    log.wal.purge(id(2), LogId::new(2, 10));
+    log.work(|_, disk, op| Some(disk.carry_out(op)));
+    log.under_way.push(first_read);
+    let mut reads = 0;
+    log.work(|_, disk, op| {
+        reads += usize::from(matches!(op, DiskOp::Read { .. }));
+        Some(disk.carry_out(op))
+    });
+    assert_eq!(reads, 1, "{:?}", log.events.last());
 }

@@ -216,6 +216,16 @@ fn the_work_grows_with_the_log_whatever_is_wrong_with_each_file() {
     assert!(looks[1] <= 5 * looks[0], "{looks:?}");
 }
 
+/// `lost+found` may not even be readable.
+#[test]
+fn a_foreign_file_stays_beside_an_unknown_one() {
+    let mut files = Sample::live(true, &program()).files().clone();
+    files.extend(["lost+found", "wal-1.log.bak"].map(|name| (name.into(), Vec::new())));
+    let plan = plan_and_looks(&files).0.expect("a log in order");
+    let changes: Vec<_> = plan.remedies.iter().flat_map(|remedy| &remedy.changes).collect();
+    assert_eq!(changes, [&Change::SetAside { file: "wal-1.log.bak".into() }]);
+}
+
 /// A leftover segment that the log no longer needs is damaged, and so is the last frame. Only the last frame is given up.
 #[test]
 fn damage_that_costs_nothing_does_not_end_the_log() {
