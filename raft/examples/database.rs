@@ -175,7 +175,8 @@ async fn ask(server: &Server<Store, Native>, request: Request) -> Reply {
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
-    let folder = std::env::temp_dir().join("squall-database");
+    #[expect(clippy::disallowed_methods, reason = "two runs on one machine need different folders")]
+    let folder = std::env::temp_dir().join(format!("squall-database-{}", std::process::id()));
     if folder.exists() {
         fs::remove_dir_all(&folder)?; // Of a run that was stopped.
     }

@@ -5,7 +5,7 @@
 //! Not here: the commands that are due ([`crate::node::Job`]).
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::Arc;
+use std::sync::{Arc, MutexGuard};
 
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -55,34 +55,44 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             })
         }));
         let _told = self.tell_of_panic();
-        let state = &mut *self.state();
-        let now = self.env.now();
+        let mut state = self.state();
         match worked {
             Ok(Some(job)) if state.halted.is_none() => {
+                let (now, state) = (self.env.now(), &mut *state);
                 state.tap.applied(now);
                 state.node.finish(now, job, &mut state.effects);
             }
             Ok(_) => {}
-            Err(_) => self.halt(state, "a panic within the node"),
+            Err(_) => self.halt(&mut state, "a panic within the node"),
+        }
+        // The next job would take the state machine again before they get the lock.
+        while state.inspectors > 0 {
+            self.back.notify_all();
+            state = self.wait(state);
         }
         state.applies = false;
         drop(turn);
-        self.carry_out(now, state);
-        self.back.notify_all();
+        self.carry_out(self.env.now(), &mut state);
     }
 
-    /// Gives read access to the node and its state machine. Waits while commands are applied.
+    /// Gives read access to the node and its state machine. Waits for the job under way.
     pub(super) fn inspect<R>(&self, look: impl FnOnce(&Node<S>) -> R) -> R {
         let mut state = self.state();
         while state.halted.is_none() && state.node.core().is_some() && state.node.applier().is_none() {
-            state = match self.back.wait(state) {
-                Ok(state) => state,
-                Err(poisoned) => {
-                    drop(poisoned);
-                    self.state()
-                }
-            };
+            state.inspectors += 1;
+            state = self.wait(state);
+            state.inspectors -= 1;
+            if state.inspectors == 0 {
+                self.back.notify_all();
+            }
         }
         look(&state.node)
+    }
+
+    fn wait<'a>(&'a self, state: MutexGuard<'a, NodeState<S>>) -> MutexGuard<'a, NodeState<S>> {
+        self.back.wait(state).unwrap_or_else(|poisoned| {
+            drop(poisoned);
+            self.state()
+        })
     }
 }

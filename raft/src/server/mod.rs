@@ -155,7 +155,7 @@ pub enum StartError {
 pub struct Shutdown {
     /// True if every accepted request was answered in time, and each answer was handed to its stream or the stream failed.
     pub drained: bool,
-    /// Tasks that had not ended at the deadline. A state machine that still applies a command or is being dropped counts as one.
+    /// Tasks that had not ended at the deadline. A state machine that its thread has not dropped yet counts as one.
     pub tasks_left: usize,
 }
 
@@ -274,7 +274,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         [&self.entrance, &self.answers, &self.core, &self.disk]
     }
 
-    /// Gives read access to the node, which handles nothing meanwhile. Waits first while commands are applied.
+    /// Gives read access to the node, which handles nothing meanwhile. Waits first for the commands that are being applied.
     pub fn inspect<R>(&self, look: impl FnOnce(&Node<S>) -> R) -> R {
         self.shared.inspect(look)
     }

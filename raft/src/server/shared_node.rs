@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, Weak};
 
+use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Notify, Semaphore, SemaphorePermit, mpsc};
 
 use super::answers::{Answer, Numbered, Ready, ReplyTo, Room, bytes_of};
@@ -50,7 +51,7 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     /// The room for long answers.
     pub(super) room: Room,
     pub(super) state: Mutex<NodeState<S>>,
-    /// Notified when the state machine is back in the node.
+    /// Notified when the state machine is back in the node, and when the last of the threads that waited for it has its look.
     pub(super) back: Condvar,
     /// For the work of the state machine, which keeps the node until it ends.
     pub(super) this: Weak<Self>,
@@ -91,6 +92,8 @@ pub(super) struct NodeState<S: StateMachine> {
     stopping: bool,
     /// True if the state machine works beside the node, or is about to.
     pub(super) applies: bool,
+    /// The threads that wait for a look at the state machine.
+    pub(super) inspectors: usize,
     leadership: Leadership,
 }
 
@@ -152,8 +155,20 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let open = BTreeMap::new();
         let (halted, stopping, applies) = (None, false, false);
         let (lanes, members_since) = (BTreeMap::new(), None);
-        let state =
-            NodeState { node, effects, tap, lanes, members_since, open, next_request: 0, halted, stopping, applies, leadership };
+        let state = NodeState {
+            node,
+            effects,
+            tap,
+            lanes,
+            members_since,
+            open,
+            next_request: 0,
+            halted,
+            stopping,
+            applies,
+            inspectors: 0,
+            leadership,
+        };
         let shared = Arc::new_cyclic(|this| Self {
             me,
             env,
@@ -379,7 +394,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 }
                 Effect::Disk { op, what } => {
                     let queue = if state.node.is_of_snapshot(op) { &self.snapshots } else { &self.disk };
-                    if queue.try_send((op, what)).is_err() {
+                    // A shutdown closes the queues one after the other.
+                    if matches!(queue.try_send((op, what)), Err(TrySendError::Full(_))) {
                         self.halt(state, "more disk operations wait than the store ever starts");
                         break;
                     }

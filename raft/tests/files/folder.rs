@@ -14,10 +14,12 @@ use bytes::Bytes;
 use squall_raft::entry::{Entry, HardState, Payload, Persist};
 use squall_raft::process::{DiskError, DiskOp, DiskReply, FileName, OpId};
 use squall_raft::server::files::{Disk, Files, Folder, OpenError};
+use squall_raft::store::format::SegmentId;
 use squall_raft::store::names::reserve_name;
+use squall_raft::store::snapshot::{draft_name, part_name};
 use squall_raft::store::wal::Wal;
 use squall_raft::store::{Identity, Options, Recovered, StoreEvent};
-use squall_raft::types::{BootNumber, ClusterId, Incarnation, IoId, LogId, NodeId, Peer, Term};
+use squall_raft::types::{BootNumber, ClusterId, Incarnation, IoId, LogId, LogIndex, NodeId, Peer, Term};
 
 use crate::draws::Draws;
 
@@ -237,6 +239,20 @@ fn after_a_failed_sync_none_succeeds() {
     assert!(files.last_failure().unwrap().to_string().contains("a sync failed before"));
     // Reads still work.
     assert_eq!(files.execute(&DiskOp::Read { file: other, offset: 0, len: 9 }), Ok(DiskReply::Bytes(Bytes::new())));
+}
+
+/// The node goes on after a snapshot or a repair has failed.
+#[cfg(target_os = "linux")]
+#[test]
+fn a_failed_sync_of_an_unfinished_file_costs_nothing_else() {
+    let path = fresh("unfinished");
+    let (_, mut files) = open(&path);
+    let (last, segment) = (LogId::new(1, 4), SegmentId { base: LogIndex(1), unique: 1 });
+    for file in [draft_name(last), part_name(last), segment.unfinished_name()] {
+        symlink("/dev/full", path.join("log").join(&*file.0)).unwrap();
+        assert_eq!(files.execute(&DiskOp::Sync { file }), Err(DiskError::Io));
+        assert_eq!(files.execute(&DiskOp::SyncDir), Ok(DiskReply::Done));
+    }
 }
 
 /// A long durable write goes to the disk in pieces.

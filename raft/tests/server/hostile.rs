@@ -45,7 +45,7 @@ impl Siege {
         let [nobody] = addresses();
         let mut setup = Setup::with_learner(&nobody);
         // Connections must end because of their content, not because of a timeout.
-        setup.limits.idle_ns = HOUR;
+        (setup.limits.idle_ns, setup.limits.handshake_ns) = (HOUR, HOUR);
         let server = setup.start(&folder.join("node")).await;
         let client = connect(&client_env(&folder), 1, server.address());
         let session = register(&client).await;

@@ -20,7 +20,8 @@ use tokio::sync::Semaphore;
 use crate::piped;
 use crate::raw::{Raw, hello, hello_bytes, member, request_bytes};
 use crate::setup::{
-    CLUSTER, Setup, client_env, connect, folder, get, in_time, leads, no_task_is_left, put, read, register, until, value, write,
+    CLUSTER, HOUR, Setup, client_env, connect, folder, get, in_time, leads, no_task_is_left, put, read, register, until, value,
+    write,
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -192,7 +193,10 @@ async fn a_panic_within_the_node_halts_it() {
 /// The node acknowledges nothing that the disk failed to write. It halts, and ignores all later messages.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_disk_that_fails_halts_the_node() {
-    let (server, mut outside) = piped::start(&Setup::with_learner("node 2"), &folder("failing-disk"), 4 << 10).await;
+    let mut setup = Setup::with_learner("node 2");
+    // The peer is silent while the disk works.
+    (setup.limits.idle_ns, setup.limits.write_ns, setup.limits.handshake_ns) = (HOUR, HOUR, HOUR);
+    let (server, mut outside) = piped::start(&setup, &folder("failing-disk"), 4 << 10).await;
     outside.dialled.close();
     leads(&server, 1).await;
     let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await else {

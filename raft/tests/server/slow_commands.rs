@@ -140,9 +140,38 @@ async fn a_server_goes_on_while_a_command_takes_its_time() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_inspection_waits_for_the_present_command_only() {
+    let (server, has_begun, end) = start(&folder("inspected"), None).await;
+    let committed = || server.look(|node| node.core().map(Core::commit_index));
+    until("a leader", || committed() > Some(LogIndex(0))).await;
+    let Reply::Registered { session } = server.call(Request::Register).await else { panic!("found no session, expected one") };
+    let server = Arc::new(server);
+    let send = |sequence| {
+        let (server, command) = (Arc::clone(&server), Bytes::from_static(b"wait"));
+        tokio::spawn(async move { server.call(Request::Command { session, sequence, first_outstanding: 1, command }).await })
+    };
+    let commands = [1, 2].map(send);
+    until("two commands", || server.look(|node| node.core().map(Core::commit_index)) == Some(LogIndex(4))).await;
+    until("the first one", || has_begun.try_recv().is_ok()).await;
+    let (inspected, (tell, has_come)) = (Arc::clone(&server), sync_channel(1));
+    let inspection = tokio::task::spawn_blocking(move || {
+        tell.send(()).expect("the test is there");
+        inspected.inspect(|node| node.applier().map(|applier| applier.machine().applied))
+    });
+    begins(has_come).await;
+    tokio::time::sleep(Duration::from_millis(500)).await;
+    end.send(()).expect("the command waits");
+    assert_eq!(in_time("an inspection", inspection).await.expect("no panic"), Some(1));
+    end.send(()).expect("the command waits");
+    for command in commands {
+        assert!(matches!(in_time("an answer", command).await.expect("no panic"), Reply::Applied { .. }));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_that_reads_nothing_does_not_keep_the_state_machine() {
     let mut setup = Setup::single();
-    setup.limits.write_ns = HOUR;
+    (setup.limits.write_ns, setup.limits.handshake_ns) = (HOUR, HOUR);
     let (machine, has_begun, end) = slow();
     let (server, outside) = piped::start_with(|boot| config(&setup, boot, machine), &folder("deaf-in-line"), 1, None).await;
     until("a leader", || server.look(|node| node.core().is_some_and(|core| core.commit_index() > LogIndex(0)))).await;

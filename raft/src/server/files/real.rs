@@ -22,6 +22,7 @@ use super::folder::Lock;
 use super::open::{OpenFile, OpenFiles};
 use super::{Disk, Failure};
 use crate::process::{DiskError, DiskOp, DiskReply, FileName};
+use crate::store::names::Owner;
 
 /// The largest offset in a file. The operating system's offsets are signed.
 const FILE_LEN_MAX: u64 = i64::MAX.unsigned_abs();
@@ -178,7 +179,10 @@ impl Files {
     /// Syncs the bytes, and the metadata that is needed to read them back, above all the length (fdatasync).
     fn sync(&mut self, name: &FileName) -> io::Result<()> {
         let synced = self.file(name)?.sync();
-        self.synced(synced)
+        // Nothing depends on an unfinished file. The node gives it up, and the next attempt begins anew.
+        let is_unfinished =
+            matches!(Owner::of(name), Owner::Unfinished(_) | Owner::UnfinishedSnapshot(_) | Owner::PartOfSnapshot(_));
+        if is_unfinished && synced.is_err() { synced } else { self.synced(synced) }
     }
 
     /// Reserves space for a file. If the file system cannot reserve, the file only grows, and a full device is reported later.
