@@ -78,7 +78,7 @@ impl ShadowLog {
             }
             Some(at) if changed_from >= at.reader.offset() => self.read_on(disk, report),
             Some(_) => self.read_again(disk, report),
-            None => self.go_on(disk, report),
+            None => self.go_on(0, disk, report),
         }
     }
 
@@ -91,13 +91,12 @@ impl ShadowLog {
         if header.previous == unique && self.enter(file, segment, &header) {
             self.read_on(disk, report);
         } else {
-            self.go_on(disk, report);
+            self.go_on(unique, disk, report);
         }
     }
 
-    /// Reads all later segments that are promised, in their order, as long as each one continues the previous one.
-    fn go_on(&mut self, disk: &Disk, report: &mut impl FnMut(Seen)) {
-        let unique = self.at.as_ref().map_or(0, |at| at.unique);
+    /// Reads all promised segments behind one, in their order, as long as each one continues the previous one.
+    fn go_on(&mut self, unique: u64, disk: &Disk, report: &mut impl FnMut(Seen)) {
         let segments = disk.promised_files().filter_map(|(file, content)| Some((SegmentId::parse(file)?, file, content)));
         let mut later: Vec<_> = segments.filter(|(segment, ..)| segment.unique > unique).collect();
         later.sort_unstable_by_key(|(segment, ..)| segment.unique);
@@ -129,12 +128,12 @@ impl ShadowLog {
         let (replacements, earlier) = (self.replacements.clone(), self.log.clone());
         let mut fresh = Self { replacements, earlier, ..Self::new(self.node) };
         // The entries before the first segment are purged, or were replaced.
-        let segments = disk.promised_files().filter_map(|(file, _)| SegmentId::parse(file));
-        let before = segments.min_by_key(|segment| segment.unique).map_or(0, |segment| segment.base.0 - 1);
+        let first = first_segment(disk);
+        let before = first.map_or(0, |segment| segment.base.0 - 1);
         fresh.log = self.log.clone();
         fresh.log.truncate(usize::try_from(before).unwrap_or(usize::MAX));
         fresh.pad(before);
-        fresh.go_on(disk, &mut |_| {});
+        fresh.go_on(first.map_or(0, |segment| segment.unique.saturating_sub(1)), disk, &mut |_| {});
         fresh.earlier = SharedVec::default();
         let before = std::mem::replace(self, fresh);
         self.report_change(&before, report);
@@ -266,6 +265,14 @@ impl ShadowLog {
         self.log.push((term, hash));
         report(Seen::DurableAppend { node: self.node, index, term, hash });
     }
+}
+
+/// The oldest promised segment that the node has not removed. A failed sync may forget a removal, and later ones leave a gap behind
+/// that segment. A start passes over such a leftover.
+fn first_segment(disk: &Disk) -> Option<SegmentId> {
+    let segments = disk.promised_files().filter_map(|(file, _)| Some((SegmentId::parse(file)?, file)));
+    let is_removed = |file: &FileName| disk.names().all(|name| name != file);
+    segments.min_by_key(|(segment, file)| (is_removed(file), segment.unique)).map(|(segment, _)| segment)
 }
 
 fn header_of(segment: &Content) -> Option<FileHeader> {
