@@ -148,7 +148,7 @@ pub enum Refused {
     },
     /// A limit is reached.
     Busy,
-    /// The command exceeds the limit.
+    /// The command exceeds the limit, or the answer to a query is longer than a message.
     TooLarge,
     /// The node is still reading its disk, or has stopped.
     NotReady,

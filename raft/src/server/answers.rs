@@ -27,7 +27,7 @@ use super::limits::Limits;
 use super::shared_node::SharedNode;
 use super::stats::{Counters, add};
 use crate::applier::StateMachine;
-use crate::node::request::Reply;
+use crate::node::request::{Refused, Reply};
 use crate::process::RequestId;
 
 /// An answer for a client.
@@ -302,11 +302,13 @@ where
 
     fn encode(&mut self, ready: &Ready) {
         let before = self.bytes.len();
-        match codec::encode_reply(ready.id, &ready.reply, &self.shared.limits.codec, &mut self.bytes) {
-            Ok(()) => self.count_frame(before),
-            // The request has taken effect, but its reply is too long to be sent. For the client it is as if the answer had
-            // been lost.
-            Err(_) => add(&self.shared.counters.dropped_too_long, 1),
+        let mut encode = |reply| codec::encode_reply(ready.id, reply, &self.shared.limits.codec, &mut self.bytes);
+        if encode(&ready.reply).is_err() {
+            add(&self.shared.counters.dropped_too_long, 1);
+            // The client must not wait for it. Only a query is sure to have had no effect.
+            let is_query = matches!(ready.reply, Reply::Answered { .. });
+            let _short = encode(if is_query { &Reply::Refused(Refused::TooLarge) } else { &Reply::Unknown });
         }
+        self.count_frame(before);
     }
 }

@@ -1,7 +1,7 @@
 //! The first messages on a connection. They name the sender, its cluster and the receiver.
 //!
-//! The side that dialled speaks first. The other side answers a member only if it knows that member and is the one that
-//! was meant. A client always gets an answer. Until both sides have identified, a connection can do nothing else, and it
+//! The side that dialled speaks first. The other side answers a member only if it [admits](super::roster) that member and is
+//! the one that was meant. A client always gets an answer. Until both sides have identified, a connection can do nothing else, and it
 //! has little time.
 //!
 //! Not here: deadlines, and the limit on unidentified connections ([`super::listener`], [`super::peer`]).
@@ -18,7 +18,7 @@ use crate::applier::StateMachine;
 use crate::types::NodeId;
 
 /// The id of a client in a handshake. Clients have no id of their own.
-pub(super) const CLIENT: NodeId = NodeId(0);
+const CLIENT: NodeId = NodeId(0);
 
 /// A connection whose other side has identified.
 pub(super) struct Identified<E: Env> {
@@ -37,7 +37,7 @@ where
     S: StateMachine + Send + 'static,
     E: Env,
 {
-    say(&mut stream, ours, shared).await?;
+    say(&mut stream, Some(ours.to), ours, shared).await?;
     let mut receiver = Receiver::new(shared.limits.codec);
     let hello = hear(&mut stream, &mut receiver, shared).await?;
     let meant = hello.cluster == ours.cluster && hello.from.is_some_and(|peer| peer.node == ours.to);
@@ -59,16 +59,16 @@ where
     Some(Identified { stream, receiver, hello, ours: false })
 }
 
-/// Sends a handshake. Clients are told that their pings are answered.
-pub(super) async fn say<S, E>(stream: &mut E::Stream, hello: &Hello, shared: &SharedNode<S, E>) -> Option<()>
+/// Sends our handshake to a member, or to a client if `to` is `None`. Clients are told that their pings are answered.
+pub(super) async fn say<S, E>(stream: &mut E::Stream, to: Option<NodeId>, ours: &Hello, shared: &SharedNode<S, E>) -> Option<()>
 where
     S: StateMachine + Send + 'static,
     E: Env,
 {
     let mut bytes = BytesMut::new();
-    match hello.to {
-        CLIENT => codec::encode_welcome(hello, &mut bytes),
-        _ => codec::encode_hello_knowing(shared.limits.kinds, hello, &mut bytes),
+    match to {
+        None => codec::encode_welcome(&Hello { to: CLIENT, ..*ours }, &mut bytes),
+        Some(to) => codec::encode_hello_knowing(shared.limits.kinds, &Hello { to, ..*ours }, &mut bytes),
     }
     add(&shared.counters.frames_sent, 1);
     add(&shared.counters.bytes_sent, bytes.len() as u64);

@@ -69,9 +69,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
             add(&shared.counters.strangers_refused, u64::from(!is_right));
             // A client that meant another member is told which member this is, so that its settings can be corrected.
             if is_right || identified.hello.from.is_none() {
-                let to = identified.hello.from.map_or(handshake::CLIENT, |peer| peer.node);
-                let answer = Hello { to, ..self.roster.hello };
-                handshake::say(&mut identified.stream, &answer, shared).await?;
+                let to = identified.hello.from.map(|peer| peer.node);
+                handshake::say(&mut identified.stream, to, &self.roster.hello, shared).await?;
             }
             is_right.then_some(identified)
         };
@@ -87,8 +86,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
 
     /// Returns whether the sender means this cluster and node, and is a member or a client.
     fn is_right(&self, hello: &Hello) -> bool {
-        let known = hello.from.is_none_or(|peer| self.roster.slot(peer.node).is_some());
-        known && hello.cluster == self.roster.hello.cluster && hello.to == self.shared.me
+        let is_meant = hello.cluster == self.roster.hello.cluster && hello.to == self.shared.me;
+        is_meant && hello.from.is_none_or(|peer| self.roster.admit(peer.node))
     }
 
     async fn pass_on(&self, identified: Identified<E>) {

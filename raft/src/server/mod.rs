@@ -221,7 +221,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         core.spawn(Arc::clone(&shared).keep_time());
         let hello = Hello { cluster, from: Some(me), to: me.node, boot: number };
         let roster = Arc::new(Roster::new(Arc::clone(&shared), Arc::clone(&core), hello));
-        peers.iter().for_each(|(id, address)| roster.meet(*id, address));
+        peers.iter().for_each(|(id, address)| roster.meet(*id, Some(address)));
         let followed = Arc::clone(&roster);
         core.spawn(async move { _ = tokio::join!(diagnosis.watch(&followed), followed.follow_members(&peers)) });
         let acceptor = Acceptor {

@@ -36,26 +36,27 @@ use crate::types::{LocalTime, NodeId};
 
 /// The part of a peer that its task shares: the listener leaves connections here, and the log names another address.
 pub(super) struct PeerSlot<E: Env> {
-    address: Mutex<String>,
+    /// `None` for a member of which the log knows nothing yet. Only that member can dial.
+    address: Mutex<Option<String>>,
     /// The latest connection that the peer has dialled and that was not taken yet.
     waiting: Mutex<Option<Identified<E>>>,
+    /// Notified when a connection waits, and when the first address is known.
     offered: Notify,
 }
 
 impl<E: Env> PeerSlot<E> {
-    pub(super) fn new(address: &str) -> Self {
-        Self { address: Mutex::new(address.to_owned()), waiting: Mutex::new(None), offered: Notify::new() }
+    pub(super) fn new(address: Option<&str>) -> Self {
+        Self { address: Mutex::new(address.map(str::to_owned)), waiting: Mutex::new(None), offered: Notify::new() }
     }
 
-    pub(super) fn address(&self) -> String {
+    pub(super) fn address(&self) -> Option<String> {
         lock(&self.address).clone()
     }
 
     /// Changes the address for the next dial.
     pub(super) fn move_to(&self, address: &str) {
-        let mut known = lock(&self.address);
-        if *known != address {
-            address.clone_into(&mut known);
+        if lock(&self.address).replace(address.to_owned()).is_none() {
+            self.offered.notify_one();
         }
     }
 
@@ -76,6 +77,17 @@ impl<E: Env> PeerSlot<E> {
             }
             self.offered.notified().await;
         }
+    }
+
+    /// Waits until the peer can be dialled, or returns the connection that it has dialled before.
+    async fn next_without_address(&self) -> Option<Identified<E>> {
+        while lock(&self.address).is_none() {
+            if let Some(identified) = self.take() {
+                return Some(identified);
+            }
+            self.offered.notified().await;
+        }
+        None
     }
 
     /// Waits until the peer has offered a connection.
@@ -157,6 +169,10 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
 
     /// Dials until either side has reached the other.
     async fn connect(&self, backoff: &mut Backoff) -> Identified<E> {
+        if let Some(identified) = self.slot.next_without_address().await {
+            self.lanes.peer_answered();
+            return identified;
+        }
         let (shared, who) = (&self.shared, (self.shared.me, self.id));
         let mut outage = Outage::new(shared.env.now(), shared.limits.breaker_failures.get());
         loop {
@@ -203,7 +219,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
         let greet = |stream| async move {
             handshake::dialled(stream, &self.hello, &self.shared).await.map_or(Handshake::End, Handshake::Right)
         };
-        let address = self.slot.address();
+        let address = self.slot.address().unwrap_or_default();
         let reached = dialling::reach(&self.shared.env, &address, self.shared.limits.handshake_ns, greet).await;
         add(&self.shared.counters.dial_failures, u64::from(reached.is_err()));
         reached

@@ -2,6 +2,9 @@
 //!
 //! An address in the log takes the place of one in the settings. It serves from the next connection on.
 //! A peer that is no member any more stays, because it may come back.
+//!
+//! A member that has missed a change does not know the new members, and one of them may lead. So a server without a leader also lets
+//! nodes of its cluster in that it does not know. It learns their addresses from the log that they bring.
 //! Not here: the connection to a peer ([`super::peer`]).
 
 use std::collections::BTreeMap;
@@ -17,6 +20,9 @@ use super::wire::Hello;
 use crate::applier::StateMachine;
 use crate::core::audit::ensure;
 use crate::types::NodeId;
+
+/// The most peers without an address.
+const UNKNOWN_MAX: usize = 64;
 
 /// The peers, and what a new one needs.
 pub(super) struct Roster<S: StateMachine, E: Env> {
@@ -44,18 +50,27 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
             let members = node.core().map(crate::core::Core::membership);
             let is_voter = |id: NodeId| members.is_none_or(|members| members.is_voter(id));
             let peers = lock(&self.peers);
-            peers.iter().filter(|(id, _)| is_voter(**id)).map(|(id, slot)| (*id, slot.address())).collect()
+            peers.iter().filter(|(id, _)| is_voter(**id)).filter_map(|(id, slot)| Some((*id, slot.address()?))).collect()
         })
     }
 
-    /// Notes a peer's address, and begins to connect to a peer that is new.
-    pub(super) fn meet(&self, id: NodeId, address: &str) {
+    /// Returns whether a node that has dialled is a peer. It may become one now.
+    pub(super) fn admit(&self, id: NodeId) -> bool {
+        let has_room = || lock(&self.peers).values().filter(|slot| slot.address().is_none()).count() < UNKNOWN_MAX;
+        if self.slot(id).is_none() && self.shared.leaderless_since().is_some() && has_room() {
+            self.meet(id, None);
+        }
+        self.slot(id).is_some()
+    }
+
+    /// Notes a peer's address, and begins to keep a connection to a peer that is new.
+    pub(super) fn meet(&self, id: NodeId, address: Option<&str>) {
         if id == self.shared.me {
             return;
         }
         let mut peers = lock(&self.peers);
         if let Some(slot) = peers.get(&id) {
-            return slot.move_to(address);
+            return address.into_iter().for_each(|address| slot.move_to(address));
         }
         let slot = Arc::new(PeerSlot::new(address));
         peers.insert(id, Arc::clone(&slot));
@@ -78,7 +93,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
             let Some(members) = node.core().map(crate::core::Core::membership) else { return Ok(()) };
             for id in members.members().into_iter().filter(|id| *id != self.shared.me) {
                 let Some(expected) = members.address(id) else { continue };
-                let found = self.slot(id).map(|slot| slot.address());
+                let found = self.slot(id).and_then(|slot| slot.address());
                 ensure!(found.as_deref() == Some(expected), "found {found:?} as the address of node {id}, expected {expected}");
             }
             Ok(())
@@ -95,7 +110,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
                     |id: NodeId| Some((id, members.address(id).or_else(|| settings.get(&id).map(String::as_str))?.to_owned()));
                 members.members().into_iter().filter_map(named).collect()
             });
-            known.iter().for_each(|(id, address)| self.meet(*id, address));
+            known.iter().for_each(|(id, address)| self.meet(*id, Some(address)));
             changed.await;
         }
     }

@@ -237,14 +237,14 @@ impl Work {
         known: &BTreeMap<LogIndex, Entry>,
         places: &Places,
     ) -> Result<(), Hopeless> {
-        // The name of a snapshot in a purge may be damaged too. No member can supply that.
-        let (mut mended, mut skipped) = (bytes[..length(frame)].to_vec(), frame.damaged);
+        let (mut mended, mut skipped) = (bytes[..length(frame)].to_vec(), 0);
         for (number, record) in frame.records.iter().enumerate() {
             let Record::Damaged(id) = record else { continue };
             let Some(entry) = known.get(&id.index).filter(|entry| entry.id == *id) else {
                 let holds = places.run(id.index, 0).first().is_some_and(|place| place.cursor.sequence == at.sequence);
                 // Otherwise a later frame has another entry in its place.
                 self.missing.extend(holds.then_some(*id));
+                skipped += 1;
                 continue;
             };
             let mut scratch = Vec::new();
@@ -254,7 +254,6 @@ impl Work {
             }
             let from = frame.payload_place(number).ok_or(Hopeless)?.start - frame.offset;
             put(&mut mended, usize::try_from(from).map_err(|_| Hopeless)?, payload);
-            skipped -= 1;
             self.mended.push(StoredEntry { id: *id, payload: Some(entry.payload.clone()) });
         }
         // The damage may have reached the stamps.

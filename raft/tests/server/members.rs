@@ -87,3 +87,47 @@ async fn a_new_member_is_found_by_the_address_in_the_log() {
     }
     no_task_is_left().await;
 }
+
+/// Only the new member can bring the entry that names it, because the other one is gone.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_that_has_missed_a_change_lets_the_new_member_in() {
+    let (folder, addresses) = (folder("missed-change"), addresses::<4>());
+    let start = async |id: u64| {
+        let mut setup = Setup::voter(id, &addresses);
+        setup.raft.membership = Configuration::of_voters([1, 2, 3].map(NodeId)).expect("three voters");
+        setup.peers.retain(|peer, _| peer.0 < 4);
+        setup.start(&folder.join(format!("node-{id}"))).await
+    };
+    let (one, two, new) = (start(1).await, start(2).await, start(4).await);
+    until("a leader", || leader(&one).is_some()).await;
+    let (first, other, gone) = if leader(&one) == Some(NodeId(1)) { (one, two, NodeId(2)) } else { (two, one, NodeId(1)) };
+    let change = Request::Change(Change::default().voter(NodeId(4)).at(NodeId(4), addresses[3].as_str()).without(gone));
+    while !matches!(in_time("another member", first.call(change.clone())).await, Reply::Changed { .. }) {
+        tokio::task::yield_now().await;
+    }
+    first.shutdown().await;
+    other.shutdown().await;
+
+    let late = start(3).await;
+    until("that the new member leads", || leader(&late) == Some(NodeId(4))).await;
+    late.shutdown().await;
+    new.shutdown().await;
+    no_task_is_left().await;
+}
+
+/// Clients have this number in a handshake too.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_member_with_the_number_0_is_told_what_its_peers_know() {
+    let (folder, addresses) = (folder("member-0"), addresses::<2>());
+    let mut servers = Vec::new();
+    for (id, address) in (0..).map(NodeId).zip(&addresses) {
+        let mut setup = Setup { listen: address.clone(), ..Setup::voter(1, &addresses) };
+        setup.raft.me.node = id;
+        setup.raft.membership = Configuration::from_parts([NodeId(0)], [], [NodeId(1)]).expect("two members");
+        setup.peers = (0..).map(NodeId).zip(addresses.iter().cloned()).collect();
+        servers.push(setup.start(&folder.join(format!("node-{id}"))).await);
+    }
+    until("a commit", || servers[1].look(|node| node.applied().0 > 0)).await;
+    let reply = in_time("a change", servers[0].call(Request::Change(Change::default().without(NodeId(1))))).await;
+    assert!(matches!(reply, Reply::Changed { .. }), "{reply:?}");
+}

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use squall_raft::applier::StateMachine;
-use squall_raft::applier::kv::Kv;
+use squall_raft::applier::kv::{Kv, Operation};
 use squall_raft::limit::Limit;
 use squall_raft::message::{Body, Envelope, Message};
 use squall_raft::node::NodeConfig;
@@ -249,4 +249,20 @@ async fn until_applied(server: &Server<Kv, piped::Piped>, session: SessionId) ->
         }
     })
     .await
+}
+
+/// The value has grown beyond the length of a message. The client would wait for ever otherwise.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_answer_that_is_too_long_is_refused() {
+    let (folder, mut setup) = (folder("too-long"), Setup::single());
+    setup.raft.limits.command_bytes_max = 1 << 20;
+    let server = setup.start(&folder.join("node")).await;
+    let client = connect(&client_env(&folder), 1, server.address());
+    let session = register(&client).await;
+    let command = Operation::Append { key: "k".into(), value: vec![7; 1_000_000].into() }.encode();
+    for sequence in 1..=u64::from(setup.limits.codec.message_bytes_max) / 1_000_000 + 1 {
+        let request = Request::Command { session, sequence, first_outstanding: sequence, command: command.clone() };
+        assert!(matches!(in_time("an answer", server.call(request)).await, Reply::Applied { .. }));
+    }
+    assert_eq!(in_time("an answer", client.call(get("k"))).await, Ok(Reply::Refused(Refused::TooLarge)));
 }

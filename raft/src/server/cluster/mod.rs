@@ -232,7 +232,7 @@ impl<E: Env> ClusterClient<E> {
         let (query, until) = (query.into(), self.deadline());
         let request = || self.reading.request(query.clone());
         if self.reading == Reading::AnyMember
-            && let Some(answer) = self.shared.ask_in_turn(until, request()).await
+            && let Some(answer) = self.shared.ask_member(self.shared.next_turn(), until, request()).await
         {
             return Ok(answer);
         }

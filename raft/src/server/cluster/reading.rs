@@ -47,8 +47,8 @@ impl<E: Env> ClusterClient<E> {
     /// [`Failure::OutOfTime`] if no member answers.
     pub async fn local_query(&self, query: impl Into<Bytes>) -> Result<(LogIndex, Bytes), Failure> {
         let (query, until) = (query.into(), self.deadline());
-        for _ in &self.shared.members {
-            if let Some(answer) = self.shared.ask_in_turn(until, Request::LocalQuery { query: query.clone() }).await {
+        for turn in (self.shared.next_turn()..).take(self.shared.members.len()) {
+            if let Some(answer) = self.shared.ask_member(turn, until, Request::LocalQuery { query: query.clone() }).await {
                 return Ok(answer);
             }
         }
@@ -57,9 +57,13 @@ impl<E: Env> ClusterClient<E> {
 }
 
 impl<E: Env> ClientState<E> {
-    /// Sends a query to one member, each time to the next one. `None` if that member cannot answer now.
-    pub(super) async fn ask_in_turn(&self, until: LocalTime, request: Request) -> Option<(LogIndex, Bytes)> {
-        let turn = self.turn.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+    /// The position of the member that gets the next query.
+    pub(super) fn next_turn(&self) -> usize {
+        self.turn.fetch_add(1, std::sync::atomic::Ordering::Relaxed) % self.members.len().max(1)
+    }
+
+    /// Sends a query to one member. `None` if that member cannot answer now.
+    pub(super) async fn ask_member(&self, turn: usize, until: LocalTime, request: Request) -> Option<(LogIndex, Bytes)> {
         let (_, member) = self.members.get(turn.checked_rem(self.members.len())?)?;
         let left_ns = until.0.saturating_sub(self.env.now().0);
         match member.ask(request, Errand::default().patience_ns().min(left_ns)).await {

@@ -161,7 +161,9 @@ impl Receiver {
             return Ok(None);
         }
         self.longest = self.longest.max(assembly.bytes.len());
-        Ok(self.under_way.take().map(|assembly| (assembly.kind, assembly.bytes.freeze())))
+        // The log's cache may keep the bytes, and counts only their length.
+        let fit = |bytes: BytesMut| if bytes.len() < self.longest / 2 { Bytes::copy_from_slice(&bytes) } else { bytes.freeze() };
+        Ok(self.under_way.take().map(|assembly| (assembly.kind, fit(assembly.bytes))))
     }
 }
 

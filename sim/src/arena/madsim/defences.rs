@@ -55,6 +55,8 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             self.receive(at, server, visitor, limits.keepalive_ns).map_err(|what| format!("meets {who}, and {what}"))
         };
         let received = visitors::all(&host.config.raft, &limits, peer).into_iter().try_for_each(receive);
+        let has_leader = server.look(|node| node.core().is_some_and(|core| core.leader().is_some()));
+        let received = received.and_then(|()| receive(visitors::unknown_member(&host.config.raft, &limits, has_leader)));
         let paused = || self.pause_briefly(at, limits.session_idle_ns).and_then(|()| self.fall_silent(at));
         let received = received.and_then(|()| self.miss_peers(at, server, &limits));
         let what = received.and_then(|()| self.be_mistaken(at)).and_then(|()| self.withdraw(at)).and_then(|()| paused()).err()?;

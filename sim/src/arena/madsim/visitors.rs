@@ -74,15 +74,24 @@ pub(super) fn all(host: &Config, limits: &Limits, peer: Option<Peer>) -> Vec<Vis
     all
 }
 
+/// A member that the server does not know. It may be the leader, if the server has missed a change and hears no other one.
+pub(super) fn unknown_member(host: &Config, limits: &Limits, has_leader: bool) -> Visitor {
+    let from = Some(Peer { node: UNKNOWN, ..Peer::default() });
+    let hello = Hello { cluster: host.cluster, from, to: host.me.node, boot: BootNumber(1) };
+    if has_leader {
+        return Visitor::refused("an unknown member", &hello);
+    }
+    let silent = Visitor::idle("an unknown member that may lead", handshake(&hello), limits.idle_ns);
+    Visitor { is_greeted: true, stays_ns: (limits.idle_ns, limits.idle_ns + limits.keepalive_ns), ..silent }
+}
+
 fn strangers(client: &Hello, limits: &Limits) -> Vec<Visitor> {
-    let unknown = Peer { node: UNKNOWN, ..Peer::default() };
     vec![
         Visitor::idle("a silent stranger", Vec::new(), limits.handshake_ns),
         Visitor::idle("a stranger with an incomplete handshake", cut_short(handshake(client)), limits.handshake_ns),
         Visitor::malformed("a browser", b"GET / HTTP/1.1\r\n\r\n".to_vec()),
         Visitor::malformed("a stranger with a request", request()),
         Visitor::malformed("a stranger with a part of a message", cut_short(in_parts())),
-        Visitor::refused("an unknown member", &Hello { from: Some(unknown), ..*client }),
     ]
 }
 
