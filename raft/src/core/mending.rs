@@ -46,6 +46,8 @@ pub(super) struct Mending {
     in_vain: u32,
     /// The entry that the disk last reported as damaged, and how often in a row.
     stays: (LogId, u32),
+    /// How often a snapshot would have helped.
+    wishes: u32,
     /// The first entry that was mended.
     first: Option<LogId>,
     /// Requests of others that wait for this node's disk, one of each member at most.
@@ -66,14 +68,23 @@ impl Core {
         let next = self.log.lost_behind(mending.behind).or_else(|| self.log.lost_behind(LogIndex(0)));
         let Some(first) = next else { return };
         mending.behind = first.index;
-        // The state machine may have applied the entry before it rotted. A snapshot may fail too, so this is repeated, ever more rarely.
-        let is_time = mending.in_vain > PATIENCE && mending.in_vain.is_power_of_two();
-        if is_time && first.index <= self.commit && self.lacks.is_none() {
-            out.push(Effect::SnapshotWanted { covering: first.index });
+        // A witness may have the only copy of the entries behind it, until a leader says otherwise.
+        if mending.in_vain > PATIENCE && (leader.is_some() || !self.is_witness()) {
+            self.want_snapshot(first, out);
         }
         let asked = leader.map_or_else(|| self.membership().members(), |leader| vec![leader]);
         for member in asked.into_iter().filter(|member| *member != self.config.me.node) {
             self.send(member, 0, 0, Body::RequestEntries { first }, IoId::NOTHING, out);
+        }
+    }
+
+    /// Lets the node's own snapshot replace an entry that stays damaged. The state machine may have applied it before it rotted. A
+    /// snapshot may fail too, so this is repeated, ever more rarely.
+    fn want_snapshot(&mut self, lost: LogId, out: &mut impl Output) {
+        let Some(mending) = self.mending.as_mut().filter(|_| lost.index <= self.commit && self.lacks.is_none()) else { return };
+        mending.wishes = mending.wishes.saturating_add(1);
+        if mending.wishes.is_power_of_two() {
+            out.push(Effect::SnapshotWanted { covering: lost.index });
         }
     }
 
@@ -188,6 +199,9 @@ impl Core {
         let (Some(first), Some(mending)) = (damaged().next(), &mut self.mending) else { return };
         mending.stays = (first, if mending.stays.0 == first { mending.stays.1.saturating_add(1) } else { 1 });
         if mending.stays.1 > 1 {
+            if self.mends_in_vain() && !self.is_witness() {
+                self.want_snapshot(first, out);
+            }
             return; // The disk has got them before.
         }
         let in_memory = |id: LogId| match self.log.payload(id.index) {
@@ -211,7 +225,7 @@ impl Core {
         mended.iter().for_each(|id| out.push(Effect::Observe(Observation::Mended { id: *id })));
         self.lacks = self.lacks.filter(|lacks| !mended.contains(lacks));
         let mending = self.mending.get_or_insert_default();
-        mending.stays = Default::default();
+        (mending.stays, mending.wishes) = Default::default();
         mending.first = mending.first.into_iter().chain(mended.iter().copied()).min_by_key(|id| id.index);
         self.members.look_into(&self.log);
         if let Some(first) = mending.first.filter(|_| !self.log.is_damaged()) {

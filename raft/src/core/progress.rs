@@ -81,6 +81,8 @@ struct Shipment {
     furthest: u64,
     /// The losses of parts since it reached that offset.
     losses: u32,
+    /// How often it has begun anew since then.
+    restarts: u32,
 }
 
 impl Shipment {
@@ -98,6 +100,7 @@ impl Shipment {
             asked_for: 0,
             furthest: 0,
             losses: 0,
+            restarts: 0,
         }
     }
 
@@ -112,22 +115,18 @@ impl Shipment {
     const fn go_to(&mut self, offset: u64) {
         (self.offset, self.next, self.is_reading, self.heartbeats) = (offset, offset, false, 0);
     }
-
-    /// Counts a loss of parts.
-    const fn lose(&mut self) {
-        self.losses = self.losses.saturating_add(1);
-        if self.losses >= LOSSES_MAX {
-            self.asked_for = 0;
-        }
-    }
 }
 
 /// The first value of [`Shipment::patience`], and the last.
 const PATIENCE: (u32, u32) = (4, 1_024);
 
-/// A transfer is stuck after so many losses without an advance. The leader then keeps no entries for it. A repair ends, because the
-/// follower gets no entries meanwhile, and the follower asks again. [`Shipment::patience`] reaches its last value before.
-const LOSSES_MAX: u32 = 10;
+/// A repair ends after so many losses without an advance, because the follower gets no entries meanwhile. It then asks again.
+/// [`Shipment::patience`] reaches its last value before.
+const REPAIR_LOSSES_MAX: u32 = 10;
+
+/// A follower that begins anew so often without an advance cannot store the snapshot. The leader keeps no entries for it any more,
+/// and a repair ends. Losses do not count here, because a slow disk causes them too.
+const RESTARTS_MAX: u32 = 10;
 
 impl Progress {
     /// The progress of a follower about which nothing is known. `next` follows the end of the leader's log.
@@ -204,9 +203,10 @@ impl Progress {
         true
     }
 
-    /// Returns whether a snapshot is on its way and has not advanced for long.
-    pub(super) const fn is_stuck(&self) -> bool {
-        matches!(self.mode, Mode::Snapshot(Shipment { losses: LOSSES_MAX.., .. }))
+    /// Returns whether the follower begins a snapshot again and again, and gets no further.
+    #[must_use]
+    pub const fn is_stuck(&self) -> bool {
+        matches!(self.mode, Mode::Snapshot(Shipment { restarts: RESTARTS_MAX.., .. }))
     }
 
     /// Takes the next part of the snapshot that must be read, if there is one.
@@ -253,14 +253,15 @@ impl Progress {
             (shipment.offset, shipment.heartbeats) = (offset, 0);
         } else {
             // The follower was restarted, could not write a part, or has more parts from an earlier attempt.
-            if offset < shipment.offset {
-                shipment.lose();
+            shipment.restarts = shipment.restarts.saturating_add(u32::from(offset == 0));
+            if shipment.restarts >= RESTARTS_MAX {
+                shipment.asked_for = 0;
             }
             shipment.go_to(offset);
         }
         shipment.patience = PATIENCE.0;
         if offset > shipment.furthest {
-            (shipment.furthest, shipment.losses) = (offset, 0);
+            (shipment.furthest, shipment.losses, shipment.restarts) = (offset, 0, 0);
         }
         true
     }
@@ -365,7 +366,10 @@ impl Progress {
                 if lost {
                     shipment.go_to(shipment.offset);
                     shipment.patience = (2 * shipment.patience).min(PATIENCE.1);
-                    shipment.lose();
+                    shipment.losses = shipment.losses.saturating_add(1);
+                    if shipment.losses >= REPAIR_LOSSES_MAX {
+                        shipment.asked_for = 0;
+                    }
                 }
                 lost
             }

@@ -104,6 +104,9 @@ impl<S: StateMachine> Node<S> {
         if let Some(applier) = running.seat.here().filter(|applier| is_news && applier.witness().is_none()) {
             out.observe(Observation::Restored { index: applier.applied(), digest: applier.digest() });
         }
+        if asked.is_some() && running.may_remove_snapshots() {
+            running.remove_old_snapshots(&self.config.raft); // The core no longer offers the one before.
+        }
         // A database may have replaced the log. Followers and `squall wal revive` need a snapshot of the purged entries.
         let is_uncovered = running.core.log().head() == header.last && running.snapshots.len_of(header.last).is_none();
         if running.core.log().is_damaged() || is_uncovered {

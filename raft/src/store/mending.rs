@@ -10,6 +10,7 @@
 //! Every entry of the new file matches its checksum, unless a later one has taken its place in the log. So neither a wrong payload
 //! nor a read that went wrong gets into the log. If a payload is still missing, or a disk operation fails, everything stays as it
 //! was until more payloads arrive. The entries that stand in the way are reported as damaged, because the node may not know of them.
+//! Only a failed sync of the folder stops the store.
 //!
 //! Only full segments are written again. The log closes the newest one first if it must.
 //! Not here: where the payloads come from ([`crate::core::mending`]).

@@ -13,8 +13,8 @@ use squall_raft::entry::{Entry, Payload};
 use squall_raft::membership::Configuration;
 use squall_raft::message::{Body, Envelope, Message, SnapshotPart};
 use squall_raft::node::request::Request;
-use squall_raft::process::Input;
-use squall_raft::store::snapshot::file_name;
+use squall_raft::process::{DiskOp, Input};
+use squall_raft::store::snapshot::{draft_name, file_name};
 use squall_raft::types::{ClusterId, LogId, LogIndex, NodeId, Peer, SessionId, Term};
 
 use crate::member::Member;
@@ -112,6 +112,23 @@ fn a_node_that_has_lost_its_state_takes_the_hash_of_an_older_snapshot() {
     member.restart();
     follow(&mut member, snapshot(1));
     assert_eq!((member.node.applied(), core(&member).log().hash_at(LogIndex(1))), (LogIndex(1), expected));
+}
+
+/// The node takes its own snapshot next, and the disk may have no room for three.
+#[test]
+fn a_repair_removes_the_snapshot_before_it() {
+    let mut member = Member::new(1, 3, Kv::default());
+    follow(&mut member, append(1..=1));
+    member.answers(Request::Snapshot);
+    follow(&mut member, append(2..=3));
+    member.rot(COMMAND);
+    member.restart();
+    follow(&mut member, append(3..=3));
+    hear(&mut member, snapshot(3));
+    while !member.disk.iter().any(|(_, what)| *what == DiskOp::Create { file: draft_name(id(3)) }) {
+        assert!(member.disk_works_once(), "found no snapshot of its own, expected one");
+    }
+    assert!(!member.files.contains_key(&file_name(id(1))));
 }
 
 #[test]

@@ -216,13 +216,18 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         }
     }
 
-    /// The end of the oldest snapshot that a leader sends to a follower that answers. That follower goes on with the log behind it.
+    /// The end of the oldest snapshot that a leader sends to a follower that answers and can store it. That follower goes on with
+    /// the log behind it.
     fn needed_behind(&self, node: NodeId) -> Option<LogIndex> {
         let (now, span_ns) = (self.arena.local_now(node)?, self.plan.engine.election_timeout.high.0);
         self.arena.with_process(node, |process| {
             let Role::Leader(leader) = process.core()?.role() else { return None };
             let heard = leader.followers.iter().filter(|(_, progress)| progress.heard_at.is_within_ns(span_ns, now));
-            heard.filter_map(|(_, progress)| progress.snapshot()).map(|sent| sent.index).min()
+            heard
+                .filter(|(_, progress)| !progress.is_stuck())
+                .filter_map(|(_, progress)| progress.snapshot())
+                .map(|sent| sent.index)
+                .min()
         })?
     }
 }

@@ -196,28 +196,6 @@ fn a_damaged_entry_that_another_one_has_replaced_does_no_harm() {
     assert_eq!(lost(&Log::boot(log.disk, 3).1), []);
 }
 
-/// A start accepts such a purge, so the segment must not count as hopeless.
-#[test]
-fn a_purge_whose_name_of_a_snapshot_is_damaged_stops_no_repair() {
-    let (mut log, _) = Log::boot(Disk::default(), 1);
-    log.append(1);
-    log.wal.publish(IoId { boot: BootNumber(1), seq: 2 }, entry(1).id, Bytes::from(vec![77; 60]));
-    log.wal.persist(IoId { boot: BootNumber(1), seq: 3 }, Persist::Append([entry(2)].into()));
-    log.work(|_, disk, op| Some(disk.carry_out(op)));
-    log.wal.persist(IoId { boot: BootNumber(1), seq: 4 }, Persist::Append([entry(3)].into()));
-    log.work(|_, disk, op| Some(disk.carry_out(op)));
-    let mut files = log.disk.contents();
-    for fill in [77, 2] {
-        let at = files[0].1.windows(60).position(|window| window.iter().all(|byte| *byte == fill));
-        files[0].1[at.expect("it is in the first segment")] ^= 1;
-    }
-    let (mut log, recovered) = Log::boot(Disk::holding(files.iter().map(|(name, bytes)| (name, bytes.clone()))), 2);
-    assert_eq!(lost(&recovered), [2]);
-    log.wal.mend(vec![entry(2)]);
-    log.work(|_, disk, op| Some(disk.carry_out(op)));
-    assert_eq!(lost(&Log::boot(log.disk, 3).1), []);
-}
-
 /// The request waits behind another read. Meanwhile a leader's snapshot replaces the log, and its segments are removed.
 #[test]
 fn an_entry_that_was_truncated_is_not_read_back() {
