@@ -169,3 +169,13 @@ fn a_database_without_snapshots_never_replaces_the_log() {
     let log = one.node.core().expect("it runs").log();
     assert_eq!((log.head().index, log.last().index), (LogIndex(0), LogIndex(1)));
 }
+
+#[test]
+fn a_database_without_snapshots_goes_on_from_its_state() {
+    let mut one = Member::new(1, 1, Kept { saves: Saves::Nothing, ..Kept::default() });
+    one.lead();
+    one.answers(Request::Register);
+    one.answers(Request::Snapshot);
+    one.restart();
+    assert_eq!(one.node.applied(), LogIndex(2));
+}

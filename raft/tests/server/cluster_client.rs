@@ -195,6 +195,8 @@ async fn what_a_failure_says_about_the_effect_is_true() {
     let failure = in_time("a refusal", client.command(vec![0; 101])).await.unwrap_err();
     assert_eq!(failure, Failure::Refused(Refused::TooLarge));
     in_time("an answer", client.command(append("name"))).await.expect("the refusal holds nobody up");
+    let failure = client.within(Duration::ZERO).command(append("never sent")).await.unwrap_err();
+    assert!(matches!(failure, Failure::OutOfTime(_)), "{failure:?}");
     drop(client);
     assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
 
