@@ -22,6 +22,7 @@ mod releases;
 pub mod request;
 mod reserve;
 mod restore;
+mod schedule;
 mod snapshots;
 mod turns;
 mod under_way;
