@@ -198,6 +198,8 @@ impl<S: StateMachine> Snapshots<S> {
         self.is_due(applied)
             && match &self.draft {
                 None => true,
+                // It has its final name already, and nobody would remove it.
+                Some(Draft { step: Step::SyncDir, .. }) => false,
                 // A node that applies so many entries needs no leader's snapshot.
                 Some(draft) => matches!(draft.source, Source::Leader(_)) && !self.is_writing(),
             }

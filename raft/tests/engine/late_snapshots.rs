@@ -114,6 +114,18 @@ fn a_node_that_has_lost_its_state_takes_the_hash_of_an_older_snapshot() {
     assert_eq!((member.node.applied(), core(&member).log().hash_at(LogIndex(1))), (LogIndex(1), expected));
 }
 
+#[test]
+fn an_own_snapshot_leaves_no_renamed_one_of_a_leader_behind() {
+    let mut member = Member::new(1, 3, Kv::default());
+    follow(&mut member, append(1..=1));
+    hear(&mut member, snapshot(5));
+    while !matches!(member.disk[0].1, DiskOp::Rename { .. }) {
+        member.disk_works_once();
+    }
+    member.answers(Request::Snapshot);
+    assert_eq!(member.node.audit_files(member.files.keys()), Ok(()));
+}
+
 /// The node takes its own snapshot next, and the disk may have no room for three.
 #[test]
 fn a_repair_removes_the_snapshot_before_it() {
