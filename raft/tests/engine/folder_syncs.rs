@@ -1,6 +1,6 @@
 //! The log and the snapshots share a folder. A failed sync of it may forget the names of both, and reports that only once.
 //!
-//! The storm has the power loss that shows the harm (`snapshots/shared-folder`).
+//! The storm shows the harm: an acknowledgement of what is not durable (`snapshots/shared-folder`).
 
 use squall_raft::applier::kv::Kv;
 use squall_raft::node::request::Request;
