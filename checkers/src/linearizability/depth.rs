@@ -97,7 +97,7 @@ impl<'p, const W: usize> Depth<'p, W> {
     /// Continues the search. Returns an order, or the reason why there is none.
     pub(super) fn run(&mut self, meter: &mut Meter<'_>) -> Result<Vec<u32>, Stop> {
         if !self.has_begun {
-            meter.spend(|| 0)?;
+            meter.spend(1, || 0)?;
             self.has_begun = true;
             let state = self.states.start(&mut *self.machine, u64::MAX);
             let start = Branch { at: self.start, state, done: Bits::EMPTY };
@@ -106,7 +106,7 @@ impl<'p, const W: usize> Depth<'p, W> {
             }
         }
         while !self.choices.is_empty() {
-            meter.spend(|| self.bytes())?;
+            meter.spend(1, || self.bytes())?;
             let Some((slot, place)) = self.choose() else {
                 self.retreat();
                 continue;

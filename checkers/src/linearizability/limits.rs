@@ -51,8 +51,8 @@ impl Default for Limits<'_> {
 pub struct Time<'a> {
     /// The check gives up soon after the clock has shown this.
     pub limit: Duration,
-    /// Returns the time since the check began, or since any other moment from which the limit counts. It is read every
-    /// thousand configurations and at every key.
+    /// Returns the time since the check began, or since any other moment from which the limit counts. It is read at least
+    /// every thousand configurations, and at every key.
     pub clock: &'a dyn Fn() -> Duration,
 }
 
@@ -86,7 +86,7 @@ impl fmt::Display for Limit {
     }
 }
 
-/// The number of configurations between two checks of memory and time.
+/// The weight of the configurations between two checks of memory and time.
 const EVERY: u64 = 1024;
 
 /// Counts the configurations that a search spends.
@@ -94,6 +94,8 @@ const EVERY: u64 = 1024;
 pub(super) struct Meter<'a> {
     limits: Limits<'a>,
     spent: u64,
+    /// The weight of the configurations since memory and time were checked.
+    unchecked: u64,
     /// The number of configurations after which the search pauses, so that another search gets its turn.
     pub pause_at: u64,
 }
@@ -109,7 +111,7 @@ pub(super) enum Halt {
 
 impl<'a> Meter<'a> {
     pub(super) fn new(limits: Limits<'a>) -> Self {
-        Self { limits, spent: 0, pause_at: u64::MAX }
+        Self { limits, spent: 0, unchecked: 0, pause_at: u64::MAX }
     }
 
     /// Returns the number of configurations so far.
@@ -117,8 +119,8 @@ impl<'a> Meter<'a> {
         self.spent
     }
 
-    /// Counts one more configuration. `bytes` returns the memory that is in use.
-    pub(super) fn spend(&mut self, bytes: impl FnOnce() -> usize) -> Result<(), Halt> {
+    /// Counts one more configuration. Its `weight` is 1 among few pending operations. `bytes` returns the memory that is in use.
+    pub(super) fn spend(&mut self, weight: usize, bytes: impl FnOnce() -> usize) -> Result<(), Halt> {
         if self.limits.configurations <= self.spent {
             return Err(Halt::Limit(Limit::Configurations(self.limits.configurations)));
         }
@@ -126,7 +128,12 @@ impl<'a> Meter<'a> {
             return Err(Halt::Pause);
         }
         self.spent += 1;
-        if self.spent.is_multiple_of(EVERY) { self.look(bytes()).map_err(Halt::Limit) } else { Ok(()) }
+        self.unchecked += weight as u64;
+        if self.unchecked < EVERY {
+            return Ok(());
+        }
+        self.unchecked = 0;
+        self.look(bytes()).map_err(Halt::Limit)
     }
 
     /// Compares memory and time with their limits.

@@ -126,7 +126,8 @@ impl<const W: usize> Frontier<W> {
         }
         while let Some(place) = self.work.pop() {
             let Some(&config) = self.seen.get(place) else { continue };
-            meter.spend(|| self.bytes() + machine.bytes())?;
+            // A configuration costs a step for each pair of pending operations.
+            meter.spend(W * W, || self.bytes() + machine.bytes())?;
             self.continue_by_one(machine, &config, target);
         }
         Ok(())
@@ -264,7 +265,7 @@ impl<'p, const W: usize> Sets<'p, W> {
         let steps = self.frontier.steps.as_ref().expect("it was asked for");
         let pending = |index: u32| pending(&*self.machine, self.partition, self.numbers, index);
         let place = self.frontier.configs[0].step;
-        self.order.extend(steps.order::<W>(place, self.partition, (&self.cut, self.at), &pending));
+        self.order.extend(steps.order::<W>(place, self.partition, (&self.cut, self.at), &pending, true));
     }
 }
 

@@ -86,18 +86,19 @@ impl Steps {
     }
 
     /// Returns the operations in the order in which they took effect on the way from `cut` to `place`. The way goes
-    /// through the events up to `until`.
+    /// through the events up to `until`. `foresight` must be that of the search which found it.
     pub(super) fn order<const W: usize>(
         &self,
         place: u32,
         partition: &Partition,
         (cut, until): (&Cut<'_>, usize),
         pending: &dyn Fn(u32) -> Pending,
+        foresight: bool,
     ) -> Vec<u32> {
         let mut way = self.way(place).into_iter().peekable();
         let mut slots = Slots::<W>::new(cut.now);
         let mut states = States::new(until - cut.at);
-        let machine = &mut *cut.machine.again(true);
+        let machine = &mut *cut.machine.again(foresight);
         let mut config = Config::start(states.start(machine, slots.now));
         let mut order = Order { occupants: Vec::new(), sightings: Vec::new() };
         for event in &partition.events[cut.at..until] {

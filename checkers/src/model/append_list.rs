@@ -103,6 +103,10 @@ impl Model for AppendList {
     fn describe_key(&self, key: &Bytes) -> String {
         text::quoted(key)
     }
+
+    fn state_bytes(&self, state: &Vec<Bytes>) -> usize {
+        size_of_val(state) + state.len() * size_of::<Bytes>()
+    }
 }
 
 #[cfg(test)]

@@ -159,4 +159,8 @@ impl<N: Nondeterministic> Model for Determinized<N> {
     fn describe_key(&self, key: &N::Key) -> String {
         self.0.describe_key(key)
     }
+
+    fn state_bytes(&self, states: &BTreeSet<N::State>) -> usize {
+        size_of_val(states) + states.len() * size_of::<N::State>()
+    }
 }

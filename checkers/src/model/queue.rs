@@ -123,6 +123,10 @@ impl Model for Queue {
     fn describe_key(&self, key: &Bytes) -> String {
         text::quoted(key)
     }
+
+    fn state_bytes(&self, state: &VecDeque<Bytes>) -> usize {
+        size_of_val(state) + state.len() * size_of::<Bytes>()
+    }
 }
 
 #[cfg(test)]

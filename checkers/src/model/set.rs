@@ -151,6 +151,10 @@ impl Model for Set {
     fn describe_key(&self, key: &Bytes) -> String {
         text::quoted(key)
     }
+
+    fn state_bytes(&self, state: &BTreeSet<Bytes>) -> usize {
+        size_of_val(state) + state.len() * size_of::<Bytes>()
+    }
 }
 
 #[cfg(test)]

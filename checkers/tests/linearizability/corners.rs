@@ -3,9 +3,10 @@
 //! Random histories hardly ever look like these. Each one was constructed for a mutant that had survived the random ones.
 
 use crate::generate::bytes;
-use crate::{KvTwin, Op, compare};
-use squall_checkers::history::{Operation, Outcome};
-use squall_checkers::model::kv::{Input, Output};
+use crate::{KvTwin, Op, compare, verdict};
+use squall_checkers::history::{History, Operation, Outcome};
+use squall_checkers::linearizability::{Limits, Verdict, explain};
+use squall_checkers::model::kv::{Input, Kv, Output};
 
 /// An operation on one key, its answer, and its start and end.
 type Call = (Input, Option<Output>, u64, u64);
@@ -36,7 +37,7 @@ fn maybe(call: Call) -> Call {
     (call.0, None, call.2, call.3)
 }
 
-fn is_legal(calls: &[Call]) -> bool {
+fn operations(calls: &[Call]) -> Vec<Op> {
     let operation = |(id, (input, output, invoked_at, returned_at)): (u64, &Call)| Operation {
         id,
         client: id,
@@ -45,8 +46,27 @@ fn is_legal(calls: &[Call]) -> bool {
         invoked_at: *invoked_at,
         returned_at: *returned_at,
     };
-    let operations: Vec<Op> = (0..).zip(calls).map(operation).collect();
-    compare(&mut KvTwin::default(), &operations).is_legal()
+    (0..).zip(calls).map(operation).collect()
+}
+
+fn is_legal(calls: &[Call]) -> bool {
+    compare(&mut KvTwin::default(), &operations(calls)).is_legal()
+}
+
+/// The last read contradicts the compare-and-set, which is still pending. The first read is right until then.
+#[test]
+fn a_contradiction_counts_from_its_later_answer_on() {
+    let calls = [put("a", 0, 1), append("b", 2, 3), cas(Some("ab"), "c", true, 4, 100), get("c", 5, 6), get("b", 7, 8)];
+    assert!(is_legal(&calls[..4]) && !is_legal(&calls));
+    assert!(matches!(verdict(&operations(&calls)), Verdict::Illegal(illegal) if illegal.operation == 4));
+}
+
+#[test]
+fn each_state_of_an_explanation_has_an_order_that_leads_there() {
+    let operations = operations(&[put("a", 0, 1), put("b", 2, 10), get("z", 3, 4)]);
+    let Verdict::Illegal(illegal) = verdict(&operations) else { panic!("nobody wrote z") };
+    let states = explain(&Kv, &History::new(operations).expect("it is well-formed"), &illegal, Limits::default()).states;
+    assert_eq!(states.iter().map(|reached| (&*reached.state, &*reached.after)).collect::<Vec<_>>(), [("\"a\"", &[0][..])]);
 }
 
 #[test]

@@ -6,8 +6,8 @@ use squall_checkers::history::{History, Operation, Outcome};
 use squall_checkers::linearizability::{
     Algorithm, Limit, Limits, PENDING_MAX, Progress, Time, Verdict, check, check_by, check_watched, explain,
 };
-use squall_checkers::model::Model;
 use squall_checkers::model::kv::{Input, Kv, Output};
+use squall_checkers::model::{Model, queue, set};
 use std::borrow::Cow;
 use std::time::Duration;
 
@@ -180,6 +180,49 @@ fn the_limit_on_memory_is_kept_by_both_searches() {
         assert_eq!(check_by(algorithm, &Letters, &explosive(20), limits), Some(expected.clone()), "{algorithm:?}");
     }
     assert_eq!(check(&Letters, &explosive(20), limits), expected);
+}
+
+#[test]
+fn the_elements_of_a_collection_count_as_memory() {
+    let enqueue = |id: u64| {
+        let input = queue::Input { key: bytes("q"), action: queue::Action::Enqueue { value: bytes("same") } };
+        Operation { id, client: 0, input, outcome: Outcome::Ok(queue::Output::Done), invoked_at: 2 * id, returned_at: 2 * id + 1 }
+    };
+    let history = History::new((0..1_100).map(enqueue).collect()).expect("it is well-formed");
+    let limits = Limits { memory_bytes: 1 << 20, ..Limits::default() };
+    let expected = Verdict::Unknown { key: bytes("q"), limit: Limit::Memory(1 << 20) };
+    assert_eq!(check_by(Algorithm::DepthFirst, &queue::Queue, &history, limits), Some(expected));
+}
+
+#[test]
+fn among_many_pending_operations_the_clock_is_read_early() {
+    let mut operations: Vec<_> = (0..300).map(|id| put(id, "x", Outcome::Unknown)).collect();
+    operations.extend((300..310).map(|id| get(id, "x", Some(&format!("v{}", id - 300)))));
+    let asked = std::cell::Cell::new(0);
+    let clock = || Duration::from_secs(asked.replace(asked.get() + 1));
+    let limit = Duration::from_secs(3);
+    let limits = Limits { configurations: 100, time: Some(Time { limit, clock: &clock }), ..Limits::default() };
+    assert_eq!(by_sets(operations, limits), Verdict::Unknown { key: bytes("x"), limit: Limit::Time(limit) });
+}
+
+/// Each question for the core would be too wide, and there would be some for each operation.
+#[test]
+fn an_explanation_among_too_many_pending_operations_ends_soon() {
+    let unknown = PENDING_MAX as u64 + 1;
+    let operation = |id: u64, action, outcome| {
+        let input = set::Input { key: bytes("s"), action };
+        Operation { id, client: id, input, outcome, invoked_at: 2 * id, returned_at: 2 * id + 1 }
+    };
+    let add = |id: u64| {
+        let outcome = if id < unknown { Outcome::Unknown } else { Outcome::Ok(set::Output::Done) };
+        operation(id, set::Action::Add { element: bytes(&id.to_string()) }, outcome)
+    };
+    let lost = set::Action::Contains { element: bytes(&unknown.to_string()) };
+    let operations = (0..20_000).map(add).chain([operation(20_000, lost, Outcome::Ok(set::Output::Contains(false)))]);
+    let history = History::new(operations.collect()).expect("it is well-formed");
+    let Verdict::Illegal(illegal) = check(&set::Set, &history, Limits::default()) else { panic!("an element is lost") };
+    let core = explain(&set::Set, &history, &illegal, Limits::default()).core;
+    assert!(!core.is_minimal && core.operations.contains(&unknown));
 }
 
 #[test]

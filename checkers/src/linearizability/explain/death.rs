@@ -63,7 +63,7 @@ pub(super) fn situation(prefix: &Prefix<'_>, limits: Limits<'_>) -> Situation {
     let steps = frontier.steps.as_ref().expect("it was asked for");
     let pending = |index: u32| pending(&*machine, partition, &numbers, index);
     let order = |step: u32| -> Vec<u64> {
-        let order = steps.order::<WORDS>(step, partition, (&start, before.len()), &pending);
+        let order = steps.order::<WORDS>(step, partition, (&start, before.len()), &pending, false);
         order.iter().map(|operation| object.bare(*operation).id).collect()
     };
     let mut states: Vec<Reached> = Vec::new();

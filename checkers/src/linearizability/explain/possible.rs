@@ -103,7 +103,11 @@ impl<'a> Prefix<'a> {
             0..=64 => walk::<1>(&*object, &certain, &mut meter),
             65..=256 => walk::<4>(&*object, &certain, &mut meter),
             257..=PENDING_MAX => walk::<{ PENDING_MAX / 64 }>(&*object, &certain, &mut meter),
-            _ => return None,
+            _ => {
+                // Most other questions are too wide as well, and each one costs a pass over the history.
+                *spent += 1 + limits.configurations;
+                return None;
+            }
         };
         *spent += meter.spent() + object.partition().events.len() as u64 / EVENTS_PER_CONFIGURATION;
         found.ok()

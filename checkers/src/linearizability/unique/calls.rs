@@ -64,12 +64,12 @@ impl Calls {
         builder.before = vec![NONE; builder.pieces.len()];
         for event in &partition.events {
             if let Event::Return(index) = event {
-                calls[*index as usize] = builder.call(accesses[*index as usize], true)?;
+                calls[*index as usize] = builder.call(accesses[*index as usize])?;
             }
         }
         for (index, op) in partition.ops.iter().enumerate() {
             if op.returned == NEVER {
-                calls[index] = builder.call(accesses[index], false)?;
+                calls[index] = builder.call(accesses[index])?;
             }
         }
         let initial = builder.initial_node();
@@ -124,7 +124,7 @@ impl<'a> Builder<'a> {
     }
 
     /// Converts an access to numbers; `None` if its consequences are too hard to determine.
-    fn call(&mut self, access: Access<'a>, is_answered: bool) -> Option<Call> {
+    fn call(&mut self, access: Access<'a>) -> Option<Call> {
         Some(match access {
             Access::Read(value) => Call::Read(self.see(value).unwrap_or(NONE)),
             Access::Write(value) => Call::Write(self.pieces.whole(value)?),
@@ -134,8 +134,8 @@ impl<'a> Builder<'a> {
                 let piece = self.pieces.whole(new)?;
                 let expected = match self.see(expected) {
                     Some(node) => node,
-                    // It is unknown whether it took place, and so it is unknown which operations contradict each other.
-                    None if !is_answered && self.last_piece(expected) != NONE => return None,
+                    // It contradicts another operation. Only a search can tell from which moment on.
+                    None if self.last_piece(expected) != NONE => return None,
                     None => NONE,
                 };
                 Call::Swap { expected, piece }
