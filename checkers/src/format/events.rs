@@ -54,6 +54,7 @@ struct Open {
     value: Value,
     /// The key, if the value has it, as in `[key value]`.
     tuple: Option<Value>,
+    key: Option<Bytes>,
     invoked: Place,
 }
 
@@ -73,6 +74,8 @@ pub(super) struct Events<'m> {
     annotations: Annotations,
     /// The number of lines that are not operations of clients.
     pub skipped: usize,
+    /// True if an empty string is a value like any other.
+    pub empty_is_present: bool,
 }
 
 impl Events<'_> {
@@ -96,19 +99,22 @@ impl Events<'_> {
         self.skipped += 1;
     }
 
-    /// Returns whether the model has an operation of this name.
-    pub fn knows(&self, name: &str) -> bool {
-        named(self.operations.names(), name).is_ok()
-    }
-
-    /// Returns the number of a client that has a name.
-    pub fn named(&mut self, name: &str) -> u64 {
+    /// Returns the number of a process with a name, if it is a client. It is one from its first operation of the model on.
+    /// The nemesis never is.
+    pub fn client(&mut self, name: &str, returned: Option<Returned>, f: &str) -> Option<u64> {
         if let Some(number) = self.names.get(name) {
-            return *number;
+            return Some(*number);
+        }
+        if name == "nemesis" || returned == Some(Returned::Info) || named(self.operations.names(), f).is_err() {
+            return None;
         }
         let number = NAMED_FROM + self.names.len() as u64;
         self.names.insert(name.to_owned(), number);
-        number
+        Some(number)
+    }
+
+    fn value(&self, value: &Value) -> Value {
+        if self.empty_is_present { value.clone() } else { absent(self.operations, value.clone()) }
     }
 
     /// Returns whether a process has an operation that has not returned.
@@ -145,17 +151,18 @@ impl Events<'_> {
             (_, value) => (None, value.clone()),
         };
         let key = tuple.as_ref().or(event.key).map(key_bytes).transpose()?;
+        let invoked_on = key.clone();
         let asked = match (named.shape, &value) {
             // Some recorders fill in the result of a read here. Only the return counts.
             (Shape::Read | Shape::ReadAll, _) => Asked { key, ..Asked::new(named.name) },
-            (Shape::Write, value) => Asked { key, a: absent(self.operations, value.clone()), ..Asked::new(named.name) },
+            (Shape::Write, value) => Asked { key, a: self.value(value), ..Asked::new(named.name) },
             (Shape::Cas, Value::List(pair)) if pair.len() == 2 => {
-                let [a, b] = [&pair[0], &pair[1]].map(|value| absent(self.operations, value.clone()));
+                let [a, b] = [&pair[0], &pair[1]].map(|value| self.value(value));
                 Asked { f: named.name, key, a, b }
             }
             (Shape::Cas, value) => return Err(Wrong::value(value, "`[expected new]`")),
         };
-        Ok((Open { position: self.operations.count(), named, value, tuple, invoked: event.place }, asked))
+        Ok((Open { position: self.operations.count(), named, value, tuple, key: invoked_on, invoked: event.place }, asked))
     }
 
     /// Records a return.
@@ -184,7 +191,7 @@ impl Events<'_> {
         let is_repeated = *value == Value::Null || *value == open.value;
         match open.named.shape {
             Shape::Read | Shape::ReadAll => {
-                let value = absent(self.operations, value.clone());
+                let value = self.value(value);
                 self.operations.answer(open.position, Some(&value), now)
             }
             Shape::Write if is_repeated => self.operations.answer(open.position, None, now),
@@ -203,6 +210,11 @@ impl Events<'_> {
         let named = named(self.operations.names(), event.f)?;
         let missing = || Wrong::new(format!("a return of process {process}"), "an invocation of it before");
         let open = self.open.remove(&process).ok_or_else(missing)?;
+        if let (Some(key), Some(invoked_on)) = (event.key, &open.key)
+            && key_bytes(key)? != *invoked_on
+        {
+            return Err(Wrong::value(key, format!("the key that process {process} has invoked in line {}", open.invoked.line)));
+        }
         if named == open.named {
             return Ok(open);
         }
@@ -252,6 +264,7 @@ impl<'m> Runs<'m> {
             now: 0,
             annotations: Annotations::default(),
             skipped: 0,
+            empty_is_present: false,
         };
         Self { format, options: options.clone(), events, has_ended: false }
     }

@@ -149,12 +149,17 @@ impl<'a> LogLine<'a> {
         let Said { returned, f, value, error } = self.said().map_err(|wrong| wrong.at(place))?;
         let events = &mut runs.events;
         let f = f.name().unwrap_or_default();
-        if let Some(name) = self.process.strip_prefix(':') {
-            events.beside(name, f, &value, None, place);
-            return Ok(());
-        }
         let too_large = |_| Wrong::new(format!("process {}", self.process), "a process number of 64 bits").at(place);
-        let process = self.process.parse().map_err(too_large)?;
+        let process = match self.process.strip_prefix(':') {
+            None => self.process.parse().map_err(too_large)?,
+            Some(name) => {
+                let Some(process) = events.client(name, returned, f) else {
+                    events.beside(name, f, &value, None, place);
+                    return Ok(());
+                };
+                process
+            }
+        };
         let event = Event { process, f, key: None, value: &value, has_error: !error.is_empty(), time: None, place };
         match returned {
             None => events.invoke(&event),

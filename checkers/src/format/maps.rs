@@ -8,10 +8,12 @@
 //! | `value` | the argument, `[expected new]` of a compare-and-set; in a read's return the value read, null if there is none |
 //! | `key` | the key; without it, a value of the form `[key value]` is taken for an operation on that key |
 //! | `time` | if it is a whole number, nanoseconds, see [`super::clocks`] |
-//! | `index` | if given and not negative, it must rise; if it begins again at 0, another run begins, on an empty system |
+//! | `index` | if given and not negative, it must rise, unless times give the order; if it begins again at 0, another run begins, on an empty system |
 //!
 //! Other keys are ignored. Events of the nemesis are annotations, and so is an `info` of a process without an open operation.
 //! Not here: matching returns to invocations (`events`).
+
+use std::collections::BTreeSet;
 
 use super::Order;
 use super::clocks::Clocks;
@@ -24,6 +26,8 @@ pub(super) struct Maps<'m> {
     pub runs: Runs<'m>,
     clocks: Clocks,
     index: Option<i128>,
+    /// The processes whose events had an index, if times give the order.
+    processes: BTreeSet<String>,
     /// The prefix of a key: `:` in EDN.
     sigil: &'static str,
 }
@@ -36,13 +40,14 @@ enum Who<'a> {
 
 impl<'m> Maps<'m> {
     pub fn new(runs: Runs<'m>, sigil: &'static str) -> Self {
-        Self { runs, clocks: Clocks::default(), index: None, sigil }
+        Self { runs, clocks: Clocks::default(), index: None, processes: BTreeSet::new(), sigil }
     }
 
     /// Begins another run, on an empty system.
     pub fn next_run(&mut self) -> Result<(), Misplaced> {
         self.clocks = Clocks::default();
         self.index = None;
+        self.processes.clear();
         self.runs.next()
     }
 
@@ -54,7 +59,7 @@ impl<'m> Maps<'m> {
         }
         if self.begins_again(map).map_err(at)? {
             self.next_run()?;
-            self.index = Some(0);
+            self.begins_again(map).map_err(at)?;
         }
         let who = self.who(map).map_err(at)?;
         let time = self.time(map, &who).map_err(at)?;
@@ -67,15 +72,12 @@ impl<'m> Maps<'m> {
         let f = map.get("f").and_then(Value::name);
         let process = match who {
             Who::Process(process) => process,
-            // Clients may have names, too. The nemesis performs no operations of a model.
-            Who::Named(name)
-                if name != "nemesis" && returned != Some(Returned::Info) && f.is_some_and(|f| self.runs.events.knows(f)) =>
-            {
-                self.runs.events.named(name)
-            }
             Who::Named(name) => {
-                self.runs.events.beside(name, f.unwrap_or_default(), value, time, place);
-                return Ok(());
+                let Some(process) = self.runs.events.client(name, returned, f.unwrap_or_default()) else {
+                    self.runs.events.beside(name, f.unwrap_or_default(), value, time, place);
+                    return Ok(());
+                };
+                process
             }
         };
         if returned == Some(Returned::Info) && !self.runs.events.has_open(process) {
@@ -142,6 +144,11 @@ impl<'m> Maps<'m> {
     /// Returns whether the index starts again. Operations without a number have -1.
     fn begins_again(&mut self, map: &Value) -> Result<bool, Wrong> {
         let Some(index) = self.number(map, "index")?.filter(|index| 0 <= *index) else { return Ok(false) };
+        if self.runs.options.order == Order::OfTimes {
+            // Indexes may come in any order, and each client may count its own. Only a second run repeats both 0 and a process.
+            let is_known = !self.processes.insert(self.field(map, "process")?.describe());
+            return Ok(index == 0 && self.index.replace(0).is_some() && is_known);
+        }
         match self.index.replace(index) {
             Some(last) if index == 0 && 0 < last => Ok(true),
             Some(last) if index <= last => {

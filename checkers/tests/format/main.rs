@@ -6,6 +6,7 @@
 
 mod annotations;
 mod arbitrary;
+mod clients;
 mod edn;
 mod events;
 mod initial;

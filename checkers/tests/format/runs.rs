@@ -1,7 +1,7 @@
 //! Files with several runs, each of which started on an empty system.
 
 use crate::{is_legal, read};
-use squall_checkers::format::{ReadOptions, read_all};
+use squall_checkers::format::{Order, ReadOptions, model_named, read_all};
 use squall_checkers::model::register::Register;
 
 /// True if each run of a file is linearizable.
@@ -47,4 +47,28 @@ fn joined_files_are_several_runs() {
     let cut: String = jsonl.lines().take(2).chain(jsonl.lines()).map(|line| format!("{line}\n")).collect();
     let error = read(&Register::default(), &cut).unwrap_err().to_string();
     assert_eq!(error, "file:3:1: found 1 operations, expected 2, as the meta line says: is the file cut off?");
+}
+
+#[test]
+fn by_their_times_the_joined_files_of_clients_are_one_run() {
+    let event = |(process, kind, f, time, index): &(u64, &str, &str, u64, u64)| {
+        format!("{{:process {process} :type :{kind} :f :{f} :value {} :time {time} :index {index}}}\n", 1 + process)
+    };
+    let runs = |events: &[_]| {
+        let (text, options) =
+            (events.iter().map(event).collect::<String>(), ReadOptions { order: Order::OfTimes, ..ReadOptions::default() });
+        read_all(&Register::default(), "file", text.as_bytes(), &options).expect("a history").len()
+    };
+    let joined = [(0, "invoke", "write", 1, 0), (0, "ok", "write", 2, 1), (1, "invoke", "read", 3, 0), (1, "ok", "read", 4, 1)];
+    let late = [(1, "invoke", "read", 2, 1), (1, "ok", "read", 3, 2), (0, "invoke", "write", 1, 0), (0, "ok", "write", 4, 3)];
+    assert_eq!([runs(&joined), runs(&late), runs(&[joined, joined].concat())], [1, 1, 2]);
+}
+
+#[test]
+fn all_runs_have_one_model() {
+    let run =
+        |model: &str| format!("{{\"meta\":{{\"model\":\"{model}\"}}}}\n{}\n", r#"{"i":0,"c":0,"f":"write","a":1,"t0":2,"t1":3}"#);
+    let error = read(&Register::default(), &(run("register") + &run("kv"))).unwrap_err().to_string();
+    assert_eq!(error, "file:3:1: found the model `kv`, expected `register`, as in the run before");
+    assert_eq!(model_named(format!("[{}]", run("register")).as_bytes()).as_deref(), Some("register"));
 }

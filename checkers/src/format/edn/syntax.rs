@@ -4,6 +4,8 @@
 //! read. Forms without a meaning in histories (fractions, characters, symbols) become [`Value::Other`]. Nesting is
 //! limited, so that no file can exhaust the stack.
 
+use std::cell::Cell;
+
 use super::super::error::{Misplaced, Place, Wrong};
 use super::super::value::Value;
 use bytes::Bytes;
@@ -94,14 +96,15 @@ struct SyntaxReader<'a> {
     text: &'a str,
     at: usize,
     line: usize,
-    line_start: usize,
+    /// An offset in this line, and its column. A whole history may be one line.
+    counted: Cell<(usize, usize)>,
     /// The number of forms that are open around the present one, including discarded ones.
     depth: usize,
 }
 
 impl<'a> SyntaxReader<'a> {
     const fn new(text: &'a str, line: usize) -> Self {
-        Self { text, at: 0, line, line_start: 0, depth: 0 }
+        Self { text, at: 0, line, counted: Cell::new((0, 1)), depth: 0 }
     }
 
     fn peek(&self) -> Option<char> {
@@ -113,7 +116,7 @@ impl<'a> SyntaxReader<'a> {
         self.at += next.len_utf8();
         if next == '\n' {
             self.line += 1;
-            self.line_start = self.at;
+            self.counted.set((self.at, 1));
         }
         Some(next)
     }
@@ -131,7 +134,10 @@ impl<'a> SyntaxReader<'a> {
     }
 
     fn place(&self) -> Place {
-        Place { line: self.line, column: 1 + self.text[self.line_start..self.at].chars().count() }
+        let (from, before) = self.counted.get();
+        let column = before + self.text[from..self.at].chars().count();
+        self.counted.set((self.at, column));
+        Place { line: self.line, column }
     }
 
     /// Skips white space, commas, comments and discarded forms.

@@ -57,5 +57,5 @@ pub use writer::write;
 
 /// Returns the name of the model in the meta line of a file, if there is one.
 pub fn model(text: &str) -> Option<String> {
-    meta::Meta::parse(text.lines().find(|line| !line.trim().is_empty())?, 1).ok().flatten()?.model
+    meta::Meta::parse(objects::objects(text).next()?.ok()?.1, 1).ok().flatten()?.model
 }

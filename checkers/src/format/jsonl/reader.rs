@@ -38,11 +38,12 @@ fn is_event(object: &str) -> bool {
 
 /// Reads objects that are invocations and returns.
 fn events(runs: Runs<'_>, text: &str) -> Result<(), Misplaced> {
-    let mut maps = Maps::new(runs, "");
+    let (mut maps, mut model) = (Maps::new(runs, ""), None);
     for object in objects(text) {
         let (number, object) = object?;
-        if let Some(_for_people) = meta(object, number)? {
+        if let Some(meta) = meta(object, number, &mut model)? {
             maps.next_run()?;
+            maps.runs.events.empty_is_present = meta.empty_is_present();
             continue;
         }
         let map = serde_json::from_str(object).map_err(|error| reword(number, &error))?;
@@ -56,11 +57,11 @@ fn whole_operations(operations: &mut dyn Operations, text: &str, expected: usize
     operations.reserve(expected);
     let (witness, lines) = (Vec::with_capacity(expected), Vec::with_capacity(expected));
     let mut reader = LineReader { operations, meta: Meta::default(), witness, lines, keys: BTreeSet::new() };
-    let mut last = 1;
+    let (mut last, mut model) = (1, None);
     for object in objects(text) {
         let object = object?;
         last = object.0;
-        match meta(object.1, object.0)? {
+        match meta(object.1, object.0, &mut model)? {
             None => reader.object(object)?,
             Some(meta) => {
                 // A meta line at the beginning of the file ends no run.
@@ -74,10 +75,18 @@ fn whole_operations(operations: &mut dyn Operations, text: &str, expected: usize
     reader.end_run(last)
 }
 
-/// Parses an object as a meta line; `None` if it is an operation.
-fn meta(object: &str, number: usize) -> Result<Option<Meta>, Misplaced> {
+/// Parses an object as a meta line; `None` if it is an operation. All runs of a file are judged by one `model`.
+fn meta(object: &str, number: usize, model: &mut Option<String>) -> Result<Option<Meta>, Misplaced> {
     let inside = object.trim_start().strip_prefix('{').map(str::trim_start);
-    if inside.is_some_and(|inside| inside.starts_with("\"meta\"")) { Meta::parse(object, number) } else { Ok(None) }
+    let meta = if inside.is_some_and(|inside| inside.starts_with("\"meta\"")) { Meta::parse(object, number)? } else { None };
+    if let Some(named) = meta.as_ref().and_then(|meta| meta.model.as_ref()) {
+        let first = model.get_or_insert_with(|| named.clone());
+        if first != named {
+            let wrong = Wrong::new(format!("the model `{named}`"), format!("`{first}`, as in the run before"));
+            return Err(wrong.at(Place::line(number)));
+        }
+    }
+    Ok(meta)
 }
 
 struct LineReader<'m> {
@@ -148,12 +157,16 @@ impl LineReader<'_> {
 
 /// Checks that each client has one operation at a time. After an unknown outcome it may go on at once.
 fn one_after_the_other(operations: &dyn Operations) -> Result<(), Misplaced> {
-    let mut last: BTreeMap<u64, (u64, usize)> = BTreeMap::new();
+    let mut last: BTreeMap<u64, (u64, u64, usize)> = BTreeMap::new();
     for (operation, line) in (0..).map_while(|place| operations.ended(place)) {
         let Operation { client, invoked_at, .. } = operation;
         let returned_at = if operation.outcome == Outcome::Unknown { 0 } else { operation.returned_at };
-        if let Some((returned_at, first)) =
-            last.insert(client, (returned_at, line)).filter(|(returned, _)| invoked_at < *returned)
+        // Of two operations that begin at one time, the one that ends then was the first.
+        if returned_at <= invoked_at && last.get(&client).is_some_and(|(invoked, ..)| *invoked == invoked_at) {
+            continue;
+        }
+        if let Some((_, returned_at, first)) =
+            last.insert(client, (invoked_at, returned_at, line)).filter(|(_, returned, _)| invoked_at < *returned)
         {
             let found = format!("a second invocation of client {client} at {invoked_at}");
             let wrong = Wrong::new(found, format!("its operation of line {first} to return first, at {returned_at}"));

@@ -162,7 +162,7 @@ fn fault(annotation: &Annotation, base: u64) -> FaultBand {
     let Annotation { by, what, details, began_at, ended_at, undone_at, lasts, line, .. } = annotation;
     let ends_at = if *lasts { *undone_at } else { Some(ended_at.unwrap_or(*began_at)) };
     let [what, by, details] = [what, by, details].map(|text| cut(text, CALL_MAX));
-    (what, by, details, began_at - base, ends_at.map(|at| at - base), *line)
+    (what, by, details, began_at - base, ends_at.map(|at| at.max(*began_at) - base), *line)
 }
 
 #[cfg(test)]
