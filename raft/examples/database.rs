@@ -78,7 +78,7 @@ impl Store {
 }
 
 fn pairs(lines: &[u8]) -> impl Iterator<Item = (&str, &str)> {
-    str::from_utf8(lines).unwrap_or_default().lines().filter_map(|line| line.split_once('='))
+    str::from_utf8(lines).unwrap_or_default().split('\n').filter_map(|line| line.split_once('='))
 }
 
 impl StateMachine for Store {

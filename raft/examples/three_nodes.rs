@@ -74,7 +74,9 @@ async fn serve(initialize: bool, id: &str, folder: &Path, addresses: &[String]) 
         node: NodeConfig { raft, machine: Kv::default() },
     };
     let server = Server::start(Native::new(opened.files), config, Tracing { node: me }).await?;
-    let parent = tokio::task::spawn_blocking(|| std::io::stdin().read_to_end(&mut Vec::new()));
+    // A thread of the runtime would keep the process alive after a halt.
+    let (ended, parent) = tokio::sync::oneshot::channel();
+    std::thread::spawn(|| ended.send(std::io::stdin().read_to_end(&mut Vec::new())));
     tokio::select! {
         biased;
         _ = parent => {}

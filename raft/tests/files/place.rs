@@ -59,3 +59,16 @@ fn a_log_leads_to_its_server_through_links() {
     symlink(&volume, &log).expect("a link in its place");
     assert_eq!(find(&log), of_server(&path));
 }
+
+#[test]
+fn a_log_in_use_is_locked_by_whatever_path_it_is_reached() {
+    let (path, volume) = (fresh("place-linked"), fresh("place-linked-volume"));
+    [&path, &volume].into_iter().for_each(|folder| fs::create_dir(folder).expect("a folder"));
+    symlink(&volume, path.join("log")).expect("a link");
+    let (server, place) = (Folder::open(&path).expect("a new folder"), find(&volume));
+    assert_eq!((&place.server, place.is_locked().ok()), (&None, Some(true)));
+    assert!(matches!(place.lock(), Err(OpenError::Locked { .. })));
+    drop(server);
+    let _tool = place.lock().expect("no server runs");
+    assert!(matches!(Folder::open(&path), Err(OpenError::Locked { .. })));
+}

@@ -147,6 +147,9 @@ fn a_new_folder_that_is_in_use_is_refused() {
         assert_eq!((said.code, said.only_line()), (2, expected));
     }
     assert_eq!(folder.list("used"), ["notes"]);
+    folder.write("other/log/notes", "precious");
+    let said = folder.squall(&["wal", "revive", "node", "--out", "missing/../other", DO_IT]);
+    assert_eq!((said.code, folder.list("other"), folder.read("other/log/notes")), (2, vec!["log".into()], "precious".into()));
     assert_eq!(look(&folder, &["revive", "node", "--out", "free", DO_IT]).code, 0, "the root of a volume is empty");
 }
 

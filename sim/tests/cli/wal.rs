@@ -202,7 +202,7 @@ fn damage_is_cut_off_only_if_that_is_said_in_full() {
 }
 
 #[test]
-fn what_was_never_whole_and_what_is_no_log_is_taken_out_without_loss() {
+fn what_is_no_log_is_taken_out_without_loss_and_unfinished_files_stay() {
     let folder = node("wal-leftovers", "wal-v1-segments");
     let unfinished = SEGMENTS[2].replace(".log", ".new");
     folder.write(&format!("node/log/{unfinished}"), "half a header");
@@ -213,7 +213,9 @@ fn what_was_never_whole_and_what_is_no_log_is_taken_out_without_loss() {
     assert_eq!(whats, ["unknown", "snapshot", "unfinished"]);
     let said = folder.squall(&["wal", "repair", "node/log", "--yes"]);
     assert_eq!(said.code, 0, "{said:?}");
-    assert_eq!(folder.list("node/cut-1"), ["notes-2.txt", &unfinished, "why.txt"]);
+    assert_eq!(folder.list("node/cut-1"), ["notes-2.txt", "why.txt"]);
+    assert!(folder.list("node/log").contains(&unfinished));
+    assert!(look(&folder, &["repair", "node", "--yes"]).out.contains("there is nothing to do"));
     assert_eq!(folder.read("node/cut-1/notes-2.txt"), "precious");
     assert_eq!(look(&folder, &["inspect", "node"]).code, 0);
 }

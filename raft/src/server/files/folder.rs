@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 use super::real::list;
 use super::{Failure, Files, failed, leaving};
 use crate::checksum::crc32c;
+use crate::store::format::SECTOR_BYTES;
 use crate::store::names::{Owner, reserve_name};
 use crate::types::BootNumber;
 
@@ -118,6 +119,7 @@ impl Folder {
         let log = path.join(LOG);
         make(&log)?;
         check_writable(&log)?;
+        let locks = vec![lock, lock_log(&log, File::try_lock)?];
         let (folder, log_folder) = (open_folder(&path)?, open_folder(&log)?);
         let last = last_boot(&path, &log)?;
         if last.is_none() {
@@ -129,8 +131,32 @@ impl Folder {
         // On a full disk, this makes the room for what follows. If there is no such file, nothing was set aside.
         let _ = fs::remove_file(log.join(&*reserve_name().0));
         log_folder.sync_all().map_err(failed(&log, "synced"))?;
-        write_boot(&path, &folder, boot)?;
-        Ok(Self { boot, files: Files::new(log, log_folder, Some(lock)) })
+        match write_boot(&path, &folder, boot) {
+            Err(failure) if matches!(failure.source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
+                make_room(&log);
+                log_folder.sync_all().map_err(failed(&log, "synced"))?;
+                write_boot(&path, &folder, boot)?;
+            }
+            written => written?,
+        }
+        Ok(Self { boot, files: Files::new(log, log_folder, locks) })
+    }
+}
+
+/// Removes files that the recovery would remove first: unfinished snapshots, and segments that got space but no header. The
+/// allocation that filled the disk may have left one of them.
+fn make_room(log: &Path) {
+    let is_blank = |path: &Path| {
+        let mut first = Vec::new();
+        File::open(path).and_then(|file| file.take(SECTOR_BYTES as u64).read_to_end(&mut first)).is_ok()
+            && first.iter().all(|byte| *byte == 0)
+    };
+    for entry in fs::read_dir(log).into_iter().flatten().flatten() {
+        let owner = Owner::of(&entry.file_name().to_string_lossy().as_ref().into());
+        if matches!(owner, Owner::UnfinishedSnapshot(_)) || matches!(owner, Owner::Unfinished(_)) && is_blank(&entry.path()) {
+            // The next attempt to write the boot number reports what is still wrong.
+            let _ = fs::remove_file(entry.path());
+        }
     }
 }
 
@@ -177,6 +203,16 @@ pub(super) fn lock(folder: &Path) -> Result<Lock, OpenError> {
             Err(TryLockError::Error(error)) if error.kind() == ErrorKind::Interrupted => {}
             Err(TryLockError::Error(error)) => return Err(failed(&path, "locked")(error).into()),
         }
+    }
+}
+
+/// Locks the log's own folder. A tool may reach it by a link or a mount, and then cannot find the server's folder.
+pub(super) fn lock_log(log: &Path, try_lock: fn(&File) -> Result<(), TryLockError>) -> Result<Lock, OpenError> {
+    let folder = open_folder(log)?;
+    match try_lock(&folder) {
+        Err(TryLockError::WouldBlock) => Err(OpenError::Locked { path: log.to_owned() }),
+        // Some file systems, such as NFS, lock no folders. The lock file still protects the usual paths.
+        Ok(()) | Err(TryLockError::Error(_)) => Ok(Lock(folder)),
     }
 }
 
@@ -292,6 +328,9 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::store::format::SegmentId;
+    use crate::store::snapshot;
+    use crate::types::{LogId, LogIndex};
 
     /// The folders above a mount point are not ours to sync. Some file systems, such as `/proc`, cannot do it.
     #[test]
@@ -301,6 +340,24 @@ mod tests {
         assert_eq!(above(folder.to_str().unwrap())[0], folder.parent().unwrap());
         #[cfg(target_os = "linux")]
         assert_eq!(above("/proc/self/task"), ["/proc/self", "/proc"].map(PathBuf::from));
+    }
+
+    #[test]
+    fn room_is_made_only_of_files_that_hold_nothing_needed() {
+        let log = std::env::temp_dir().join(format!("squall-room-{}", std::process::id()));
+        fs::create_dir_all(&log).unwrap();
+        let (last, segment) = (LogId::new(1, 9), |unique| SegmentId { base: LogIndex(1), unique });
+        let files = [
+            (snapshot::draft_name(last), 1, false),
+            (segment(1).unfinished_name(), 0, false),
+            (segment(2).unfinished_name(), 1, true), // a backup of a frame
+            (segment(3).file_name(), 0, true),
+            (snapshot::file_name(last), 1, true),
+        ];
+        files.iter().for_each(|(name, byte, _)| fs::write(log.join(&*name.0), [*byte; 600]).unwrap());
+        make_room(&log);
+        files.iter().for_each(|(name, _, stays)| assert_eq!(log.join(&*name.0).exists(), *stays, "{name}"));
+        fs::remove_dir_all(log).unwrap();
     }
 
     #[test]

@@ -10,7 +10,7 @@ use std::path::{self, Path, PathBuf};
 use rustix::fs::{Access, AtFlags, CWD, accessat};
 use rustix::io::Errno;
 
-use super::folder::{self, BOOT, BOOT_NEXT, LOCK, LOG, Lock, PROBE, lock, open_folder};
+use super::folder::{self, BOOT, BOOT_NEXT, LOCK, LOG, Lock, PROBE, lock, lock_log, open_folder};
 use super::real::{describe, disk_error, list, read_at_most};
 use super::{Disk, Failure, Files, OpenError, failed};
 use crate::process::{DiskError, DiskOp, DiskReply, FileName};
@@ -120,7 +120,9 @@ impl Place {
     /// # Errors
     /// If a server runs, or the lock file exists and the lock cannot be tried.
     pub fn hold(&self) -> Result<Held, OpenError> {
-        let Some(path) = self.server.as_ref().map(|server| server.join(LOCK)) else { return Ok(Held { _lock: None }) };
+        let Some(path) = self.server.as_ref().map(|server| server.join(LOCK)) else {
+            return Ok(Held { _lock: Some(lock_log(&self.log, File::try_lock_shared)?) });
+        };
         let file = match File::open(&path) {
             Ok(file) => file,
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Held { _lock: None }),
@@ -145,11 +147,9 @@ impl Place {
     /// If a server runs, or the lock cannot be taken.
     pub fn lock(&self) -> Result<Files, OpenError> {
         let folder = open_folder(&self.log)?;
-        let lock = match &self.server {
-            Some(server) => Some(lock(server)?),
-            None => None,
-        };
-        Ok(Files::new(self.log.clone(), folder, lock))
+        let mut locks: Vec<Lock> = self.server.as_deref().map(lock).into_iter().collect::<Result<_, _>>()?;
+        locks.push(lock_log(&self.log, File::try_lock)?);
+        Ok(Files::new(self.log.clone(), folder, locks))
     }
 }
 

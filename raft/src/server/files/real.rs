@@ -47,13 +47,13 @@ pub struct Files {
     has_lost_writes: bool,
     failure: Option<Failure>,
     direct: Direct,
-    /// The last field, because fields are dropped in this order and the lock must be released last.
-    lock: Option<Arc<Lock>>,
+    /// The last field, because fields are dropped in this order and the locks must be released last.
+    locks: Arc<[Lock]>,
 }
 
 impl Files {
     /// `path` is the absolute path of a folder, and `folder` is that folder, opened.
-    pub(super) fn new(path: PathBuf, folder: File, lock: Option<Lock>) -> Self {
+    pub(super) fn new(path: PathBuf, folder: File, locks: Vec<Lock>) -> Self {
         debug_assert!(path.is_absolute(), "another working directory must not lead to other files");
         Self {
             path,
@@ -62,14 +62,14 @@ impl Files {
             has_lost_writes: false,
             failure: None,
             direct: Direct::default(),
-            lock: lock.map(Arc::new),
+            locks: locks.into(),
         }
     }
 
     /// The same files for another thread. Each file must be used by one of them only.
     pub(in crate::server) fn beside(&self) -> io::Result<Self> {
-        let files = Self::new(self.path.clone(), self.folder.try_clone()?, None);
-        Ok(Self { lock: self.lock.clone(), ..files })
+        let files = Self::new(self.path.clone(), self.folder.try_clone()?, Vec::new());
+        Ok(Self { locks: Arc::clone(&self.locks), ..files })
     }
 
     /// The path of the folder.

@@ -53,7 +53,7 @@ pub(super) fn repair(wanted: Wanted<'_>) -> Result<u8, Refused> {
         }
     };
     messages::say(&found.describe(&place.log));
-    if found.is_fine() && found.forecast().does.is_empty() {
+    if found.is_fine() && super::work::as_a_boot(&found.plan).all(|op| text::op(op).is_none()) {
         messages::say("there is nothing to do\n");
         return Ok(0);
     }

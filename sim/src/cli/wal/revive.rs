@@ -164,14 +164,10 @@ fn read(disk: &mut ReadOnly) -> Result<Result<Survivor, RevivalError>, Refused> 
 
 /// Checks that the new folder can be made without a change of anything else.
 fn check_out(out: &Path, old: &Place) -> Result<(), Refused> {
-    let found = |found: &str| Err(Refused(format!("{}: found {found}, expected a new or empty folder", shell::quoted(out))));
-    match fs::read_dir(out) {
-        Ok(mut entries) => {
-            let is_used = |entry: io::Result<fs::DirEntry>| entry.is_ok_and(|entry| entry.file_name() != "lost+found");
-            if entries.any(is_used) {
-                return found("files in it");
-            }
-        }
+    let found = |found: &str| Err(not_empty(out, found));
+    match has_files(out, &[]) {
+        Ok(true) => return found("files in it"),
+        Ok(false) => {}
         Err(error) if error.kind() == ErrorKind::NotADirectory => return found("a file"),
         Err(error) if error.kind() == ErrorKind::NotFound => {}
         Err(error) => return Err(messages::about(out)(error)),
@@ -181,6 +177,28 @@ fn check_out(out: &Path, old: &Place) -> Result<(), Refused> {
     let log = fs::canonicalize(&old.log).ok();
     let is_within = old.server.iter().chain(&log).any(|old| above.starts_with(old));
     if is_within { found("a place in the old folder") } else { Ok(()) }
+}
+
+fn has_files(folder: &Path, except: &[&str]) -> io::Result<bool> {
+    let is_used = |entry: fs::DirEntry| !except.iter().chain(&["lost+found"]).any(|name| entry.file_name() == *name);
+    Ok(fs::read_dir(folder)?.flatten().any(is_used))
+}
+
+fn not_empty(out: &Path, found: &str) -> Refused {
+    Refused(format!("{}: found {found}, expected a new or empty folder", shell::quoted(out)))
+}
+
+/// Takes the new folder for this command alone. Another one may have used it since it was checked.
+fn claim(out: &Path) -> Result<(), Refused> {
+    match fs::create_dir_all(out).and_then(|()| fs::create_dir(out.join(DRAFT))) {
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => return Err(not_empty(out, "files in it")),
+        made => made.map_err(messages::about(out))?,
+    }
+    if has_files(out, &[DRAFT]).unwrap_or(true) {
+        let _ = fs::remove_dir(out.join(DRAFT));
+        return Err(not_empty(out, "files in it"));
+    }
+    Ok(())
 }
 
 /// Draws the id of a new cluster. It is short enough to be typed.
@@ -196,6 +214,7 @@ fn drawn(old: ClusterId) -> ClusterId {
 /// Writes the new folder. After an error, nothing is left of it.
 fn write(survivor: &mut Survivor, new: ClusterId, old: &mut ReadOnly, out: &Path) -> Result<(Identity, LogId), Refused> {
     let was_there = out.exists();
+    claim(out)?;
     let written = write_in(survivor, new, old, out);
     if written.is_err() {
         // The folder was empty, so everything in it was made here.

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 
 use squall_raft::process::{DiskOp, FileName};
 use squall_raft::server::files::{Disk, Files, Place};
+use squall_raft::store::names::Owner;
 use squall_raft::store::repair::{Change, Plan};
 use squall_raft::types::BootNumber;
 
@@ -72,7 +73,7 @@ impl Work {
     pub fn follow(&mut self, log: &Path, plan: &Plan) -> Result<(), Refused> {
         let names = Names::of(log).map_err(messages::about(log))?;
         let reasons = reasons(plan);
-        let removed = plan.forecast.ops.iter().filter_map(|op| match op {
+        let removed = as_a_boot(plan).filter_map(|op| match op {
             DiskOp::Remove { file } => Some((file.clone(), "the log does not need it")),
             _ => None,
         });
@@ -95,7 +96,7 @@ impl Work {
                 }
             }
         }
-        let rest = plan.forecast.ops.iter().filter(|op| !matches!(op, DiskOp::Remove { .. }));
+        let rest = as_a_boot(plan).filter(|op| !matches!(op, DiskOp::Remove { .. }));
         rest.cloned().try_for_each(|op| self.write(log, op, "a write that the power failed in"))
     }
 
@@ -159,6 +160,13 @@ impl Work {
     pub fn carry_out(&self, place: &Place, files: &mut Files) -> Result<(), Refused> {
         self.steps.iter().try_for_each(|step| carry_out(step, place, files))
     }
+}
+
+/// The changes of a boot that a repair makes, too. Unfinished files are left to the boot. One may be the only durable copy of the
+/// last frame, and a copy of the others would take the room that the boot needs.
+pub(super) fn as_a_boot(plan: &Plan) -> impl Iterator<Item = &DiskOp> {
+    let is_unfinished = |file| matches!(Owner::of(file), Owner::Unfinished(_) | Owner::UnfinishedSnapshot(_) | Owner::Reserve);
+    plan.forecast.ops.iter().filter(move |op| !matches!(op, DiskOp::Remove { file } if is_unfinished(file)))
 }
 
 /// Carries out one step.
