@@ -170,7 +170,7 @@ impl Core {
         self.answer(asked, Body::HeartbeatAck { tail, matched }, IoId::NOTHING, out);
         self.repeat_question(now, asked.from.node, out);
         if self.log.is_damaged() {
-            self.seek(now, Some(asked.from.node), out);
+            self.seek(now, Some(asked), out);
         }
         if self.lacks.is_some() {
             self.ask_for_snapshot(asked, out);

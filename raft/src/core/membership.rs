@@ -45,6 +45,8 @@ pub(super) struct Members {
     pub(super) before: Vec<(LogIndex, Configuration)>,
     /// False if a leader may have to go on with a change.
     is_settled: bool,
+    /// The index that new voters must reach, and the time at which it was the commit index.
+    goal: (LogIndex, LocalTime),
 }
 
 /// A change that a leader carries out.
@@ -58,7 +60,8 @@ pub struct Plan {
 
 impl Members {
     pub(super) fn of(log: &LogView, first: &Configuration) -> Self {
-        let mut members = Self { current: first.clone(), since: LogIndex(0), before: Vec::new(), is_settled: false };
+        let (current, goal) = (first.clone(), Default::default());
+        let mut members = Self { current, since: LogIndex(0), before: Vec::new(), is_settled: false, goal };
         members.look_into(log);
         members
     }
@@ -104,6 +107,14 @@ impl Members {
         let before = replace(&mut self.current, next.clone());
         self.before.push((replace(&mut self.since, index), before));
         self.is_settled = false;
+    }
+
+    /// Notes the commit index as the goal of new voters, unless the last one is recent. Under steady writes, a member that is
+    /// further away than the quorum never reaches the present commit index (thesis, §4.2.1).
+    fn set_goal(&mut self, now: LocalTime, commit: LogIndex, span_ns: u64) {
+        if self.goal.0 < self.since.max(LogIndex(1)) || !self.goal.1.is_within_ns(span_ns, now) {
+            self.goal = (commit, now);
+        }
     }
 
     /// Lets a new leader find out whether a change is under way.
@@ -204,7 +215,7 @@ impl Core {
                 if let Some(Plan { ticket, .. }) = leader.plan.replace(Plan { ticket, to }) {
                     out.push(Effect::ChangeRefused { ticket, why: ChangeError::Replaced });
                 }
-                self.members.is_settled = false;
+                (self.members.is_settled, self.members.goal) = (false, (self.commit, now));
             }
         }
     }
@@ -285,8 +296,9 @@ impl Core {
         if !matches!(&self.role, Role::Leader(leader) if is_free(leader) && self.has_committed(leader)) {
             return;
         }
+        self.members.set_goal(now, self.commit, self.config.timing.election_timeout_min_ns);
         let Role::Leader(leader) = &mut self.role else { return };
-        let (members, since, commit) = (&self.members.current, self.members.since, self.commit);
+        let (members, since, (goal, _)) = (&self.members.current, self.members.since, self.members.goal);
         // A removed member has its last entry, or is not there.
         let span_ns = self.config.timing.election_timeout_max_ns;
         let stays = |(node, progress): &(NodeId, Progress)| {
@@ -299,7 +311,10 @@ impl Core {
             _ if members.is_joint() => Some(members.without_outgoing()),
             Some(Plan { to, .. }) => {
                 let next = members.step_towards(to);
-                let has_caught_up = |node: &NodeId| leader.progress(*node).is_some_and(|progress| progress.matched >= commit);
+                // In an idle cluster, a new voter may have died long after it caught up.
+                let has_caught_up = |node: &NodeId| {
+                    leader.progress(*node).is_some_and(|progress| progress.matched >= goal) && !self.is_silent(now, leader, *node)
+                };
                 let mut promoted = next.voters().iter().filter(|node| **node != self.config.me.node && !members.is_voter(**node));
                 // A voter may have fallen silent since the change began. A step that needs it would stop the cluster.
                 let is_blocked = self.blocked_by(&next, |node| self.is_silent(now, leader, **node)).is_some();

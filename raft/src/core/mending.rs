@@ -55,9 +55,10 @@ pub(super) struct Mending {
 }
 
 impl Core {
-    /// Asks for the next damaged entry: the leader, or all members if there is none.
+    /// Asks for the next damaged entry: the leader that has sent this heartbeat, or all members if there is none.
     #[cold]
-    pub(super) fn seek(&mut self, now: LocalTime, leader: Option<NodeId>, out: &mut impl Output) {
+    pub(super) fn seek(&mut self, now: LocalTime, heartbeat: Option<Envelope>, out: &mut impl Output) {
+        let leader = heartbeat.map(|heartbeat| heartbeat.from.node);
         let mending = self.mending.get_or_insert_default();
         // A leader with many reads sends more heartbeats.
         if leader.is_some() && mending.asked_at.is_within_ns(self.config.timing.heartbeat_interval_ns, now) {
@@ -68,14 +69,22 @@ impl Core {
         let next = self.log.lost_behind(mending.behind).or_else(|| self.log.lost_behind(LogIndex(0)));
         let Some(first) = next else { return };
         mending.behind = first.index;
-        // A witness may have the only copy of the entries behind it, until a leader says otherwise.
-        if mending.in_vain > PATIENCE && (leader.is_some() || !self.is_witness()) {
+        if mending.in_vain > PATIENCE && self.may_replace_log(leader) {
             self.want_snapshot(first, out);
         }
-        let asked = leader.map_or_else(|| self.membership().members(), |leader| vec![leader]);
-        for member in asked.into_iter().filter(|member| *member != self.config.me.node) {
+        if let Some(heartbeat) = heartbeat {
+            // This log may not know the leader's incarnation yet, and cannot grow before it is mended.
+            let asked = Envelope { session: 0, round: 0, ..heartbeat };
+            return self.answer(asked, Body::RequestEntries { first }, IoId::NOTHING, out);
+        }
+        for member in self.membership().members().into_iter().filter(|member| *member != self.config.me.node) {
             self.send(member, 0, 0, Body::RequestEntries { first }, IoId::NOTHING, out);
         }
+    }
+
+    /// A witness may have the only copy of its entries, until a leader says otherwise.
+    fn may_replace_log(&self, leader: Option<NodeId>) -> bool {
+        leader.is_some() || !self.is_witness()
     }
 
     /// Lets the node's own snapshot replace an entry that stays damaged. The state machine may have applied it before it rotted. A
@@ -199,7 +208,7 @@ impl Core {
         let (Some(first), Some(mending)) = (damaged().next(), &mut self.mending) else { return };
         mending.stays = (first, if mending.stays.0 == first { mending.stays.1.saturating_add(1) } else { 1 });
         if mending.stays.1 > 1 {
-            if self.mends_in_vain() && !self.is_witness() {
+            if self.mends_in_vain() && self.may_replace_log(self.leader()) {
                 self.want_snapshot(first, out);
             }
             return; // The disk has got them before.

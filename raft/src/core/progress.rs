@@ -83,6 +83,8 @@ struct Shipment {
     losses: u32,
     /// How often it has begun anew since then.
     restarts: u32,
+    /// The heartbeats that it has answered while parts were under way.
+    waited: u32,
 }
 
 impl Shipment {
@@ -101,6 +103,7 @@ impl Shipment {
             furthest: 0,
             losses: 0,
             restarts: 0,
+            waited: 0,
         }
     }
 
@@ -127,6 +130,10 @@ const REPAIR_LOSSES_MAX: u32 = 10;
 /// A follower that begins anew so often without an advance cannot store the snapshot. The leader keeps no entries for it any more,
 /// and a repair ends. Losses do not count here, because a slow disk causes them too.
 const RESTARTS_MAX: u32 = 10;
+
+/// A follower does not answer the last part, so one that cannot store a snapshot of a single part never begins anew. It counts as
+/// stuck after so many heartbeats. Larger snapshots have no such limit, because restoring them may take any time.
+const SINGLE_PART_HEARTBEATS_MAX: u32 = 2 * PATIENCE.1;
 
 impl Progress {
     /// The progress of a follower about which nothing is known. `next` follows the end of the leader's log.
@@ -206,7 +213,9 @@ impl Progress {
     /// Returns whether the follower begins a snapshot again and again, and gets no further.
     #[must_use]
     pub const fn is_stuck(&self) -> bool {
-        matches!(self.mode, Mode::Snapshot(Shipment { restarts: RESTARTS_MAX.., .. }))
+        let Mode::Snapshot(shipment) = &self.mode else { return false };
+        let is_single_part = shipment.part_bytes == shipment.file_bytes;
+        shipment.restarts >= RESTARTS_MAX || is_single_part && shipment.waited >= SINGLE_PART_HEARTBEATS_MAX
     }
 
     /// Takes the next part of the snapshot that must be read, if there is one.
@@ -362,6 +371,7 @@ impl Progress {
                     return false; // The part is still being read.
                 }
                 shipment.heartbeats += 1;
+                shipment.waited = shipment.waited.saturating_add(1);
                 let lost = shipment.heartbeats >= shipment.patience;
                 if lost {
                     shipment.go_to(shipment.offset);
@@ -415,6 +425,23 @@ mod tests {
         unreadable.feed_snapshot(last);
         unreadable.asks_again();
         assert!(!unreadable.goes_on_with_repair());
+    }
+
+    #[test]
+    fn a_follower_is_stuck_if_it_never_finishes_a_single_part() {
+        for (file_bytes, is_stuck) in [(9, true), (10, false)] {
+            let (mut progress, last) = (replicating(), LogId::new(1, 30));
+            progress.feed_snapshot(last);
+            for round in 0..SINGLE_PART_HEARTBEATS_MAX {
+                assert!(!progress.is_stuck());
+                if let Some((last, offset)) = progress.take_wanted_part() {
+                    assert!(progress.part_leaves(&SnapshotPart { last, offset, file_bytes, bytes: vec![0; 9].into() }));
+                }
+                progress.heartbeat_sent(round.into());
+                progress.heartbeat_answered(round.into(), LogIndex(0));
+            }
+            assert_eq!(progress.is_stuck(), is_stuck);
+        }
     }
 
     /// The follower's disk may have room for entries, and none for a snapshot.

@@ -276,7 +276,7 @@ impl Core {
         let Some(progress) = leader.progress_mut(answer.from.node) else { return };
         if damaged && progress.snapshot().is_none() {
             // The follower lacks a committed entry.
-            if newest.index >= last.index {
+            if newest.index >= last.index.max(LogIndex(1)) {
                 progress.begin_repair(newest);
                 self.replicate(out);
             } else {

@@ -11,6 +11,7 @@
 //! than the witness's log reaches must wait for another replica. The witness steps down after some time and lets others try.
 //! Not here: the sets of members ([`crate::membership`]), the state machine that is left out ([`crate::applier`]).
 
+use super::progress::Progress;
 use super::role::Role;
 use super::{Core, Output};
 use crate::message::Body;
@@ -47,15 +48,18 @@ impl Core {
         matches!(&self.role, Role::Leader(leader) if leader.round > rounds)
     }
 
-    /// Lets another voter take over that has the whole log, if this leader is a witness.
+    /// Lets another voter take over that has the whole log, if this leader is a witness. Such voters take turns, because one may be
+    /// unable to lead.
     #[cold]
     pub(super) fn leave_to_replica(&mut self, now: LocalTime, out: &mut impl Output) {
         let Role::Leader(leader) = &self.role else { return };
-        let last = self.log.last().index;
-        if let Ok(to) = self.successor(now, leader, None)
-            && let Some(progress) = leader.progress(to).filter(|progress| progress.matched == last)
-        {
-            self.send(to, progress.session, leader.round, Body::TakeOver {}, IoId::NOTHING, out);
+        let is_ready = |(node, progress): &&(NodeId, Progress)| {
+            progress.matched == self.log.last().index && self.successor(now, leader, Some(*node)).is_ok()
+        };
+        let ready: Vec<_> = leader.followers.iter().rev().filter(is_ready).collect();
+        let turn = leader.round.checked_rem(ready.len() as u64).and_then(|turn| usize::try_from(turn).ok());
+        if let Some((to, progress)) = turn.map(|turn| ready[turn]) {
+            self.send(*to, progress.session, leader.round, Body::TakeOver {}, IoId::NOTHING, out);
         }
     }
 

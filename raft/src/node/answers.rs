@@ -53,7 +53,11 @@ impl<S: StateMachine> Running<S> {
         }
     }
 
-    pub(super) fn give_up_what_was_passed_on(&mut self, out: &mut Effects<Node<S>>) {
+    /// Gives up the commands that still wait when the node halts.
+    pub(super) fn give_up_commands(&mut self, out: &mut Effects<Node<S>>) {
+        while let Some(ticket) = self.waiting.take_proposal_if(|_| true) {
+            out.push(Effect::Reply { to: ticket, reply: Reply::Unknown });
+        }
         while let Some(ticket) = self.waiting.take_forward_before(LocalTime(u64::MAX), 0) {
             out.push(Effect::Reply { to: ticket, reply: Reply::Unknown });
         }
@@ -80,14 +84,17 @@ impl<S: StateMachine> Running<S> {
         Reply::Answered { applied: applier.applied(), output: applier.machine().query(query) }
     }
 
-    /// Answers the clients of a leadership that is over. The outcome of its proposals is unknown, and its reads must go to the
-    /// next leader.
+    /// Answers the clients of a leadership that is over. Its committed proposals get their answers when they are applied. The
+    /// outcome of the others is unknown, and its reads must go to the next leader.
     pub(super) fn give_up_what_a_leadership_left(&mut self, out: &mut Effects<Node<S>>) {
         let leads = match self.core.role() {
             Role::Leader(_) => Some(self.core.hard_state().term),
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => None,
         };
-        while let Some(ticket) = self.waiting.take_proposal_not_of(leads) {
+        let (core, applied) = (&self.core, self.seat.applied());
+        let will_be_applied =
+            |id: LogId| applied < id.index && id.index <= core.commit_index() && core.log().holds(id) && !core.log().is_damaged();
+        while let Some(ticket) = self.waiting.take_proposal_if(|id| Some(id.term) != leads && !will_be_applied(id)) {
             out.push(Effect::Reply { to: ticket, reply: Reply::Unknown });
         }
         if self.core.leader().is_none() {

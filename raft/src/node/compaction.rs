@@ -2,6 +2,8 @@
 //!
 //! Not here: the files ([`super::snapshots`]), the rules of consensus ([`crate::core::snapshots`]).
 
+use std::iter::successors;
+
 use super::applying::{Pace, header};
 use super::request::{Refused, Reply};
 use super::snapshots::News;
@@ -42,14 +44,16 @@ impl<S: StateMachine> Node<S> {
 
     /// The last entry that the log no longer needs, beside a snapshot up to `last`.
     fn purge_to(&self, last: LogId) -> LogIndex {
-        let is_damaged = self.core().is_some_and(|core| core.log().is_damaged());
-        let is_full = self.running().is_some_and(|running| running.snapshots.lack_room());
+        let Some(Running { core, snapshots, .. }) = self.running() else { return LogIndex(0) };
+        let usual = LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries));
         if self.has_member_among(&self.lacking.snapshots) {
             LogIndex(0)
-        } else if is_damaged || is_full {
+        } else if snapshots.lack_room() || core.log().is_damaged() && !core.is_witness() {
             last.index // The snapshot covers entries that are damaged here.
         } else {
-            LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries))
+            // A witness may have the only copy of the entries behind the damage, and its snapshot helps nobody else.
+            let lost = successors(core.log().lost_behind(LogIndex(0)), |id| core.log().lost_behind(id.index));
+            lost.map(|id| id.index).take_while(|index| *index <= last.index).fold(usual, LogIndex::max)
         }
     }
 

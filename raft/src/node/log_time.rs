@@ -27,10 +27,11 @@ pub(super) struct Written {
 
 impl<S: StateMachine> Node<S> {
     /// Proposes an entry with the time that has passed, if this node leads and it is due.
+    #[inline(never)]
     pub(super) fn write_time(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         let expiry_ns = self.config.raft.session_expiry_ns;
         let NodePhase::Running(running) = &mut self.phase else { return };
-        if expiry_ns == 0 || !matches!(running.core.role(), Role::Leader(_)) {
+        if !matches!(running.core.role(), Role::Leader(_)) {
             return;
         }
         let (term, written) = (running.core.hard_state().term, running.written);

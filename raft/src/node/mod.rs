@@ -122,28 +122,33 @@ impl<S: StateMachine> Process for Node<S> {
     #[inline(always)]
     fn handle(&mut self, now: LocalTime, input: Input<Self>, out: &mut Effects<Self>) {
         match input {
-            Input::DiskDone { op, result } => match self.store.take_durable(op, &result) {
-                Some(id) => self.on_durable(now, id, out),
-                None if self.take_beside(now, op, &result, out) => {}
-                None => {
-                    if let NodePhase::Running(running) = &mut self.phase
-                        && result.is_ok()
-                        && self.store.is_writing(op)
-                    {
-                        running.core.disk_worked(now);
+            Input::DiskDone { op, result } => {
+                return match self.store.take_durable(op, &result) {
+                    Some(id) => self.on_durable(now, id, out),
+                    None if self.take_beside(now, op, &result, out) => {}
+                    None => {
+                        if let NodePhase::Running(running) = &mut self.phase
+                            && result.is_ok()
+                            && self.store.is_writing(op)
+                        {
+                            running.core.disk_worked(now);
+                        }
+                        let event = self.store.disk_done(op, result, out);
+                        self.on_store_event(now, event, out);
                     }
-                    let event = self.store.disk_done(op, result, out);
-                    self.on_store_event(now, event, out);
-                }
-            },
+                };
+            }
             Input::Timer => {
                 self.work_until(now, out);
                 self.step(now, core::Input::Timer, out);
-                self.write_time(now, out);
             }
             Input::Message { from, message } => self.step(now, core::Input::Message { from, message }, out),
             Input::Request { id, request } => self.on_request(now, id, request, out),
             Input::Requests(requests) => self.on_requests(now, requests, out),
+        }
+        // Not only on timers: each round of reads postpones a leader's timer.
+        if self.config.raft.session_expiry_ns > 0 {
+            self.write_time(now, out);
         }
     }
 
@@ -255,7 +260,7 @@ impl<S: StateMachine> Node<S> {
                 // From here on it is unknown which writes are durable, so the node promises and acknowledges nothing.
                 self.step(now, core::Input::DiskFailed, out);
                 if let NodePhase::Running(running) = &mut self.phase {
-                    running.give_up_what_was_passed_on(out);
+                    running.give_up_commands(out);
                 }
                 out.push(Effect::Halt { reason: error.reason() });
                 self.phase = NodePhase::Halted(Some(Box::new(error)));

@@ -13,6 +13,8 @@ pub struct Group {
     pub is_down: Vec<bool>,
     /// Messages of other kinds than these get lost.
     pub hears: fn(&Body) -> bool,
+    /// These get lost, too.
+    pub loses: fn(&Message) -> bool,
 }
 
 pub const ALL: fn(&Body) -> bool = |_| true;
@@ -21,7 +23,7 @@ impl Group {
     /// A cluster with so many voters.
     pub fn new(voters: u64) -> Self {
         let members = (1..=voters).map(|id| Member::new(id, voters, Told::default())).collect();
-        Self { members, is_down: vec![false; usize::try_from(voters).expect("a few")], hears: ALL }
+        Self { members, is_down: vec![false; usize::try_from(voters).expect("a few")], hears: ALL, loses: |_| false }
     }
 
     /// Starts another node, which is no member yet. It knows `voters` voters.
@@ -44,7 +46,7 @@ impl Group {
             for message in sent {
                 let [from, to] =
                     [message.envelope.from, message.envelope.to].map(|peer| usize::try_from(peer.node.0).expect("a few") - 1);
-                if !self.is_down[from] && !self.is_down[to] && (self.hears)(&message.body) {
+                if !self.is_down[from] && !self.is_down[to] && (self.hears)(&message.body) && !(self.loses)(&message) {
                     let from = message.envelope.from.node;
                     self.members[to].input(Input::Message { from, message });
                 }

@@ -69,3 +69,15 @@ fn a_new_leader_counts_from_its_election() {
     assert_eq!(pass(&mut member, 0), None);
     assert_eq!(pass(&mut member, PERIOD_NS), Some(PERIOD_NS));
 }
+
+/// Each round of reads postpones the leader's timer.
+#[test]
+fn the_time_is_written_without_a_timer_while_clients_read() {
+    let mut member = leader(8 * PERIOD_NS);
+    member.answers(Request::Register);
+    let before = member.node.applied();
+    member.boot.now = member.boot.now.plus_ns(PERIOD_NS);
+    member.query(1);
+    member.disk_works();
+    assert_eq!(member.node.applied(), before.next());
+}

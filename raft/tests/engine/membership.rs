@@ -5,6 +5,7 @@ use squall_raft::entry::{Entry, Payload};
 use squall_raft::membership::{Change, ChangeError, Configuration, ConfigurationError};
 use squall_raft::message::Body;
 use squall_raft::node::request::{Refused, Reply, Request};
+use squall_raft::process::{Effects, Input};
 use squall_raft::store::configuration::encode_configuration;
 use squall_raft::types::{NodeId, SessionId};
 
@@ -75,6 +76,64 @@ fn a_new_voter_gets_the_log_first() {
     assert_eq!(group.told(3), b"-one-");
     let answered = group.members[0].events().iter().any(|event| matches!(event, Event::Replied(9, Reply::Changed { .. })));
     assert!(answered);
+}
+
+/// Both sets of voters would have to decide, and the new one has no quorum.
+#[test]
+fn new_voters_that_have_died_since_they_caught_up_get_no_vote() {
+    let mut group = three();
+    (0..3).for_each(|_| group.join(3));
+    group.is_down[5] = true;
+    let replaced = (1..=3).fold(Change::default(), |change, id| change.without(node(id)).voter(node(id + 3)));
+    group.members[0].ask(9, Request::Change(replaced));
+    pass(&mut group, 9);
+    (group.is_down[3], group.is_down[4]) = (true, true);
+    pass(&mut group, 20);
+    group.is_down[5] = false;
+    pass(&mut group, 20);
+    assert_eq!((voters(&group, 0), group.told(5)), (vec![1, 2, 3], &b"-one-"[..]));
+    write(&mut group, 2, b"-two-");
+}
+
+/// The voters commit each command before the new member's answer about the one before arrives.
+#[test]
+fn a_distant_member_gets_its_vote_under_steady_writes() {
+    let mut group = three();
+    group.join(3);
+    group.is_down[3] = true;
+    group.members[0].ask(9, Request::Change(Change::default().voter(node(4))));
+    let (mut there, mut back) = (Vec::new(), Vec::new());
+    for sequence in 2..40 {
+        group.members[0].ask(2, command(SessionId(2), sequence, b"-"));
+        there.extend(group.members[0].sent.iter().filter(|message| message.envelope.to.node == node(4)).cloned());
+        group.deliver();
+        for message in back.drain(..) {
+            group.members[0].input(Input::Message { from: node(4), message });
+        }
+        for message in there.drain(..) {
+            group.members[3].input(Input::Message { from: node(1), message });
+        }
+        group.members[3].disk_works();
+        back.extend(group.members[3].sent.drain(..));
+    }
+    assert_eq!(voters(&group, 0), [1, 2, 3, 4]);
+}
+
+#[test]
+fn a_removed_leader_answers_when_its_state_machine_has_applied_the_change() {
+    let mut group = three();
+    let leader = &mut group.members[0];
+    leader.node.apply_when_asked();
+    leader.ask(9, Request::Change(Change::default().without(node(1))));
+    group.deliver();
+    let (leader, mut effects) = (&mut group.members[0], Effects::default());
+    assert!(matches!(leader.node.core().expect("it runs").role(), Role::Follower(_)));
+    while let Some(mut job) = leader.node.take_job() {
+        job.run(|| true);
+        leader.node.finish(leader.boot.now, job, &mut effects);
+    }
+    leader.carry_out_all(effects);
+    assert!(leader.events().iter().any(|event| matches!(event, Event::Replied(9, Reply::Changed { .. }))));
 }
 
 /// Two of three members are replaced at once. They learn of it and stay quiet.

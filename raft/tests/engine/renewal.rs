@@ -150,3 +150,20 @@ fn nobody_begins_a_new_life_beside_a_member_of_an_older_release() {
     asks(Change::default().learner(LOST));
     assert_eq!(incarnation(&group), Incarnation(0));
 }
+
+/// The follower's log is from before the leader's present incarnation, and cannot grow before it is mended.
+#[test]
+fn a_damaged_follower_asks_its_leader_by_the_name_that_it_hears() {
+    let mut group = with_a_loss();
+    group.rot(1, b"-one-");
+    group.restart(1);
+    let follower = &mut group.members[1];
+    let (from, to) = (Peer { node: LOST, incarnation: Incarnation(5) }, Peer { node: NodeId(2), ..Peer::default() });
+    let envelope = Envelope { cluster: ClusterId(1), from, to, term: Term(9), boot: BootNumber(1), session: 1, round: 1 };
+    follower.input(Input::Message {
+        from: LOST,
+        message: Message { envelope, body: Body::Heartbeat { commit: Default::default() } },
+    });
+    let request = follower.sent.iter().find(|message| matches!(message.body, Body::RequestEntries { .. }));
+    assert_eq!(request.map(|request| request.envelope.to), Some(from));
+}

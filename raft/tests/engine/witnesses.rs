@@ -191,3 +191,45 @@ fn a_node_that_turns_out_to_be_a_witness_goes_on_with_its_jobs() {
     let committed = group.members[0].node.applied();
     assert_eq!(group.members[WITNESS].node.applied(), committed, "it needs no further heartbeat");
 }
+
+/// Node 2 ignores the order, as a replica does that has lost its state.
+#[test]
+fn a_witness_asks_another_replica_if_one_does_not_take_over() {
+    let mut group = with_witness();
+    let core = |group: &Group, at: usize| group.members[at].node.core().expect("it runs").clone();
+    group.hears = |body| !matches!(body, Body::TakeOver {});
+    (0..2).for_each(|at| group.restart(at));
+    for _ in 0..9 {
+        if !matches!(core(&group, WITNESS).role(), Role::Leader(_)) {
+            group.wake(WITNESS);
+        }
+    }
+    group.wake(WITNESS);
+    assert!(matches!(core(&group, WITNESS).role(), Role::Leader(_)));
+    group.hears = ALL;
+    group.loses = |message| message.envelope.to.node == NodeId(2) && matches!(message.body, Body::TakeOver {});
+    for _ in 0..2 {
+        if matches!(core(&group, WITNESS).role(), Role::Leader(_)) {
+            group.wake(WITNESS);
+        }
+    }
+    assert!(matches!(core(&group, 0).role(), Role::Leader(_)));
+}
+
+/// The replica that is left lacks the entries behind the damaged one.
+#[test]
+fn a_damaged_witness_keeps_the_entries_behind_the_damage() {
+    let mut group = with_witness();
+    group.members[WITNESS].config.raft.snapshots.trailing_entries = 100;
+    group.restart(WITNESS);
+    write(&mut group, 0, 1, b"-one-");
+    group.is_down[1] = true;
+    write(&mut group, 0, 2, b"-two-");
+    group.tick();
+    assert!(matches!(answer(&mut group, WITNESS, Request::Snapshot), Reply::SnapshotTaken { .. }));
+    (group.is_down[0], group.is_down[1]) = (true, false);
+    group.rot(WITNESS, b"-one-");
+    group.restart(WITNESS);
+    assert_eq!(group.leader(99), Some(1));
+    assert_eq!(group.told(1), b"-one--two-");
+}

@@ -14,12 +14,21 @@ const PATIENCE_NS: u64 = 500_000_000;
 
 const DOUBLINGS_MAX: u32 = 5;
 
+/// The answers [`Reply::Unknown`] after which a request is repeated at once. Changes of the leader cause a few. More of them mean
+/// that the request itself is the cause, as when its answer is too long for a message.
+const PROMPT_REPEATS: u32 = 3;
+
+/// The first pause after them. Each further one doubles it.
+const PAUSE_NS: u64 = 100_000_000;
+
 /// A request that is sent to one member after the other until it has an answer.
 #[derive(Debug, Default)]
 pub(super) struct Errand {
     /// True if an attempt had no answer and may have taken effect.
     uncertain: bool,
     unanswered: u32,
+    /// The answers [`Reply::Unknown`].
+    unknown: u32,
 }
 
 /// The next step after an answer.
@@ -45,6 +54,11 @@ impl Errand {
         PATIENCE_NS << self.unanswered.min(DOUBLINGS_MAX)
     }
 
+    /// The pause before the next attempt, after the answer [`Reply::Unknown`].
+    pub(super) fn pause_ns(&self) -> Option<u64> {
+        self.unknown.checked_sub(PROMPT_REPEATS + 1).map(|doublings| PAUSE_NS << doublings.min(DOUBLINGS_MAX))
+    }
+
     /// Returns whether the request may have taken effect.
     pub(super) const fn is_uncertain(&self) -> bool {
         self.uncertain
@@ -60,6 +74,7 @@ impl Errand {
             Ok(Reply::Refused(_)) | Err(Unanswered::NeverSent) => Verdict::Again,
             Ok(Reply::Unknown) => {
                 self.uncertain = true;
+                self.unknown = self.unknown.saturating_add(1);
                 Verdict::Again
             }
             Err(Unanswered::Unknown) => {
@@ -115,6 +130,16 @@ mod tests {
                 assert_eq!(errand.hear(Ok(applied())), Verdict::Done(applied()));
             }
         }
+    }
+
+    #[test]
+    fn a_request_whose_outcome_stays_unknown_is_repeated_ever_more_rarely() {
+        let mut errand = Errand::default();
+        let pauses = [(); 6].map(|()| {
+            errand.hear(Ok(Reply::Unknown));
+            errand.pause_ns().map_or(0, |pause_ns| pause_ns / PAUSE_NS)
+        });
+        assert_eq!(pauses, [0, 0, 0, 1, 2, 4]);
     }
 
     #[test]

@@ -339,8 +339,13 @@ impl<E: Env> ClientState<E> {
             if lock(&self.route).hear(at, now, self.env.now(), &answer) {
                 self.rerouted.notify_waiters();
             }
+            let is_unknown = matches!(answer, Ok(Reply::Unknown));
             match errand.hear(answer) {
-                Verdict::Again => {}
+                Verdict::Again => {
+                    if let Some(pause_ns) = errand.pause_ns().filter(|_| is_unknown) {
+                        self.env.sleep_until(self.env.now().plus_ns(pause_ns).min(until)).await;
+                    }
+                }
                 Verdict::Refused(refused) => return Err(Failure::Refused(refused)),
                 Verdict::Unknown => return Err(Failure::Unknown(self.standing())),
                 verdict => return Ok(verdict),

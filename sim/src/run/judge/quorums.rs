@@ -10,8 +10,8 @@
 //! | a leader gives a follower a read index | answered a round that began after the question |
 //! | a leader reads by lease | answered a round that began within the shortest election timeout |
 //!
-//! A lease also needs a commit in its term. A new voter must have acknowledged all that is committed. A witness stays one, and leads
-//! only for some election timeouts. Between a change and the next look at a node, nothing is judged.
+//! A lease also needs a commit in its term. A new voter must have been heard within an election timeout, and have acknowledged
+//! all that was committed before that time. A witness stays one, and leads only for some election timeouts. Between a change and the next look at a node, nothing is judged.
 //! Not here: commits, which the checkers compare with the disks; the times of elections ([`super::elections`]).
 
 use std::collections::VecDeque;
@@ -51,7 +51,8 @@ struct Count {
     members: Option<Configuration>,
     term: u64,
     leads: bool,
-    committed: u64,
+    /// Three of its commits with their times: the last one, and two that are at least an election timeout apart.
+    commits: [(u64, u64); 3],
     has_committed: bool,
     /// Its last heartbeat round.
     round: u64,
@@ -96,11 +97,23 @@ impl Count {
         self.voters_before.clear();
     }
 
+    fn commit(&mut self, at_ns: u64, index: u64, timeout_ns: u64) {
+        let [last, newer, older] = &mut self.commits;
+        *last = (index, at_ns);
+        if newer.1.saturating_add(timeout_ns) < at_ns {
+            *older = std::mem::replace(newer, *last);
+        }
+        self.has_committed = true;
+    }
+
     fn change_members(&mut self, at_ns: u64, node: u64, timeout_ns: u64) {
         let before = self.members.take().filter(|_| self.leads);
         let is_calm = |before: &&Configuration| !before.is_joint() && self.listens_since_ns + timeout_ns < at_ns;
         self.voters_before = before.as_ref().filter(is_calm).map_or_else(Vec::new, |before| before.voters().to_vec());
-        let behind = (1..).zip(&self.peers).filter(|(id, peer)| *id != node && peer.matched < self.committed);
+        let is_old = |then_ns: u64| then_ns.saturating_add(timeout_ns) < at_ns;
+        let due = self.commits.iter().filter(|(_, then_ns)| is_old(*then_ns)).map(|(index, _)| *index).fold(1, u64::max);
+        let is_silent = |peer: &Peer| is_old(peer.heard_ns.max(self.listens_since_ns));
+        let behind = (1..).zip(&self.peers).filter(|(id, peer)| *id != node && (peer.matched < due || is_silent(peer)));
         let had_no_vote = |id: &NodeId| before.as_ref().is_some_and(|before| !before.is_voter(*id));
         (self.unready, self.since_ns) = (behind.map(|(id, _)| NodeId(id)).filter(had_no_vote).collect(), at_ns);
     }
@@ -129,16 +142,18 @@ impl Quorums {
         let count = self.nodes.get_mut(position(node))?;
         count.members = Some(members.clone());
         if let Some(voter) = count.unready.drain(..).find(|id| members.is_voter(*id)) {
-            return broken(Property::Liveness, node, &format!("gives node {voter} a vote, which lacks committed entries"));
+            return broken(
+                Property::Liveness,
+                node,
+                &format!("gives node {voter} a vote, which is silent or lacks committed entries"),
+            );
         }
         let (before, voters) = (std::mem::take(&mut count.voters_before), members.voters());
         let is_heard = |id: &&NodeId| {
             id.0 == node || count.peers.get(position(id.0)).is_some_and(|peer| peer.heard_ns + self.timeout_ns >= count.since_ns)
         };
-        // A new voter has caught up, however long ago.
-        let is_present = |id: &&NodeId| is_heard(id) || !before.contains(id);
         let removes = before.iter().any(|id| !voters.contains(id));
-        if removes && voters.iter().filter(is_present).count() * 2 <= voters.len() {
+        if removes && voters.iter().filter(is_heard).count() * 2 <= voters.len() {
             return broken(Property::Liveness, node, "removes a voter, and hears no quorum of the rest");
         }
         if let Some(other) = members.members().into_iter().find(|id| members.is_witness(*id) != (id.0 > self.replicas)) {
@@ -152,10 +167,9 @@ impl Quorums {
 
     /// Notes a node that was paused, or whose clock has jumped.
     pub fn lost_track(&mut self, at_ns: u64, node: u64) {
-        self.nodes
-            .get_mut(position(node))
-            .into_iter()
-            .for_each(|count| (count.since_ns, count.listens_since_ns) = (at_ns, at_ns));
+        let Some(count) = self.nodes.get_mut(position(node)) else { return };
+        (count.since_ns, count.listens_since_ns) = (at_ns, at_ns);
+        count.commits.iter_mut().for_each(|(_, then_ns)| *then_ns = at_ns);
     }
 
     /// The term and the round of a node's last heartbeats.
@@ -227,7 +241,7 @@ impl Quorums {
                     &format!("commits index {index}, and no quorum has acknowledged it"),
                 );
             }
-            Observation::Committed { index, .. } => (count.committed, count.has_committed) = (index.0, true),
+            Observation::Committed { index, .. } => count.commit(at_ns, index.0, self.timeout_ns),
             Observation::MembersChanged { .. } => {
                 self.has_regrouped = true;
                 count.change_members(at_ns, node, self.timeout_ns);
