@@ -27,10 +27,11 @@ spec:
             - |
               shard=$((JOB_COMPLETION_INDEX + 1))
               squall hunt --seed "$SEED" --shard "$shard/$SHARDS" --time-limit 60m --jobs 2 \
-                --state "/hunt/$shard.ron" --out /hunt/failures
+                --state "/hunt/$SEED/$shard.ron" --out "/hunt/$SEED/failures"
               code=$?
               # These codes are verdicts. A pod that has found a failure has done its work, and must not start again.
-              if [ "$code" -ge 10 ] && [ "$code" -le 16 ]; then exit 0; fi
+              # After a panic (70) the state file has it, and the merge reports it.
+              if [ "$code" -ge 10 ] && [ "$code" -le 16 ] || [ "$code" -eq 70 ]; then exit 0; fi
               exit "$code"
           resources:
             requests:

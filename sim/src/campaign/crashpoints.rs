@@ -192,7 +192,7 @@ struct Walker {
 impl Walker {
     /// Walks the crash points of one operation.
     fn at<S: Subject>(&mut self, node: NodeId, op: u64, before: &Run<S>, after: &Run<S>) {
-        if self.part.every > 1 && !op.is_multiple_of(self.part.every) {
+        if self.part.only.is_none() && self.part.every > 1 && !op.is_multiple_of(self.part.every) {
             return;
         }
         for death in Death::ALL {

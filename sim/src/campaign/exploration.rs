@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::findings::Findings;
 use super::shard::Shard;
 use super::sweep::Job;
+use crate::entropy::v1::mix;
 use crate::scenario::Mark;
 
 /// The number of runs of a generation. Workers wait for each other at its end, so it should last some seconds.
@@ -30,6 +31,9 @@ const TWICE_ONE_IN: u64 = 64;
 
 /// The distance between the first seeds of two scenarios. One seed would give all of them the same arena, and alike settings.
 const SEEDS_APART: u64 = 1_000_000_000;
+
+/// Seeds below this one are short enough to be typed.
+const FIRST_SEED_END: u64 = 1_000_000_000_000;
 
 /// The state of an exploration. Equal states go on in the same way.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -177,7 +181,9 @@ impl Exploration {
     fn job(&self, scenario: usize, turn: u64) -> Job {
         let run = self.scenarios[scenario].runs.wrapping_add(turn);
         let step = run.wrapping_mul(self.shard.count().into()).wrapping_add(u64::from(self.shard.number()) - 1);
-        let seed = self.base_seed.wrapping_add(SEEDS_APART * scenario as u64).wrapping_add(step);
+        // The base seed is mixed, or hunts with the base seeds 1 and 2 would have nearly all runs in common.
+        let first = mix(self.base_seed, 0, 0, 0, 0) % FIRST_SEED_END + SEEDS_APART * scenario as u64;
+        let seed = first.wrapping_add(step);
         Job { scenario, seed, twice: run.wrapping_add(scenario as u64).is_multiple_of(TWICE_ONE_IN) }
     }
 
@@ -275,7 +281,8 @@ mod tests {
             assert_eq!(one, other);
         }
         assert_eq!(one.runs(), 5 * RUNS);
-        assert_ne!(one.jobs(), exploration(8, "1/1").jobs());
+        let seeds = |base_seed| exploration(base_seed, "1/1").jobs().iter().map(|job| job.seed).collect::<BTreeSet<_>>();
+        assert!(seeds(7).is_disjoint(&seeds(8)));
     }
 
     #[test]

@@ -73,7 +73,8 @@ pub(super) struct Run {
     /// Run only this seed of each scenario.
     #[arg(long, value_name = "N", conflicts_with = "seeds")]
     pub seed: Option<u64>,
-    /// The number of runs at a time [default: the number of cores]. Results do not depend on it.
+    /// The number of runs at a time [default: the number of cores]. Verdicts do not depend on it, but the choice among
+    /// alike failures for a record may.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub jobs: Option<u16>,
     /// Do not run the first seed twice to compare the two runs.
@@ -141,7 +142,7 @@ pub(super) struct Replay {
     pub state_at: Option<u64>,
     /// Run the same with another build of `squall`, and print only the first difference between both traces. Exit 1 if there
     /// is one.
-    #[arg(long, value_name = "BINARY")]
+    #[arg(long, value_name = "BINARY", conflicts_with_all = ["trace_out", "json"])]
     pub against: Option<PathBuf>,
     /// One line of JSON on standard output.
     #[arg(long)]

@@ -55,12 +55,15 @@ pub(super) fn crashpoints(arguments: &Crashpoints) -> Result<u8, Refused> {
         ..How::default()
     };
     let (walked, stopped) = walk_until(&plan, how, part)?;
-    let verdict = walked.failures.first().map_or(Verdict::Pass, |(_, violation)| Verdict::of(violation.property));
+    let in_recovery = arguments.only.is_some_and(|only| only.again.is_some());
+    let has_crashed = if in_recovery { walked.recovery_points > 0 } else { walked.points > 0 };
+    let otherwise = if has_crashed { Verdict::Pass } else { Verdict::Vacuous };
+    let verdict = walked.failures.first().map_or(otherwise, |(_, violation)| Verdict::of(violation.property));
     if arguments.json {
         output::json(&json(&named.name, seed, verdict, stopped, &walked))?;
     } else {
         let again = again(arguments, seed);
-        show(&arguments.scenario, seed, &again, &walked);
+        show(&arguments.scenario, seed, &again, &walked, verdict);
     }
     if let Some(stopped) = stopped {
         eprintln!("{}", stopped.describe());
@@ -111,7 +114,7 @@ fn again(arguments: &Crashpoints, seed: u64) -> String {
     again
 }
 
-fn show(scenario: &str, seed: u64, again: &str, walked: &Walk) {
+fn show(scenario: &str, seed: u64, again: &str, walked: &Walk, verdict: Verdict) {
     let Walk { points, recovery_points, facts, failures } = walked;
     println!("{scenario} seed {seed}: {points} crash points, and {recovery_points} in the recoveries from them");
     println!(
@@ -125,8 +128,10 @@ fn show(scenario: &str, seed: u64, again: &str, walked: &Walk) {
         }
         println!("  again: {again} --only {point}");
     }
-    if failures.is_empty() {
-        println!("  all well");
+    match verdict {
+        Verdict::Pass => println!("  all well"),
+        Verdict::Vacuous if failures.is_empty() => println!("  found no such crash point in this run, so nothing was tested"),
+        _ => {}
     }
 }
 

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use serde::{Serialize, Serializer};
+use serde::{Deserialize, Serialize, Serializer};
 use squall_checkers::violation::Property;
 
 use super::failures::FailureJson;
@@ -44,7 +44,7 @@ pub(super) struct RunJson {
     pub panics: Vec<PanicJson>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct PanicJson {
     pub name: String,
     pub seed: u64,

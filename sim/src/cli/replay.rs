@@ -41,14 +41,15 @@ pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
         let arena = record.arena();
         return Err(Refused(format!("found --arena beside a record of the arena {arena}, expected neither or the same")));
     }
-    let file = arguments.trace_out.as_deref().map(create).transpose()?;
+    let is_record = record.is_some();
     let (replayed, how) = match record {
         Some(record) => (replay::replay(&record)?, how_of(&record)),
         None => seed(arguments)?,
     };
     if let Some(binary) = &arguments.against {
-        return against(binary, arguments, &replayed.judged.plan, how);
+        return against(binary, &arguments.what, is_record, &replayed.judged.plan, how);
     }
+    let file = arguments.trace_out.as_deref().map(create).transpose()?;
     let judged = &replayed.judged;
     let state = arguments.state_at.map_or(Ok(None), |at_ns| state_at(&judged.plan, how, at_ns))?;
     let in_trace = prints_trace(arguments) && file.is_none();
@@ -140,10 +141,10 @@ fn filter(arguments: &Replay) -> Filter {
 }
 
 /// Prints the first difference between the trace of this build and that of another one.
-fn against(binary: &Path, arguments: &Replay, plan: &Arc<Plan>, how: How) -> Result<u8, Refused> {
+fn against(binary: &Path, what: &str, is_record: bool, plan: &Arc<Plan>, how: How) -> Result<u8, Refused> {
     let mut command = Command::new(binary);
-    command.args(["replay", &arguments.what, "--trace"]);
-    if arguments.seed.is_some() || !Path::new(&arguments.what).is_file() {
+    command.args(["replay", what, "--trace"]);
+    if !is_record {
         command.args(["--seed", &plan.seed.to_string(), "--arena", how.arena.name()]);
     }
     let name = super::shown::path(binary).to_string();

@@ -9,11 +9,18 @@ use crate::campaign::sweep::{Job, Named};
 use crate::scenario::load::BUNDLED;
 use crate::scenario::{self, ScenarioError, Source};
 
+/// The most runs of a campaign, because it lists all of them first.
+const RUNS_MAX: u64 = 100_000_000;
+
 pub(super) fn run(arguments: &Run) -> Result<u8, Refused> {
     arguments.arena.built()?;
     let sources = load(&arguments.scenarios)?;
     let arguments_again = sources.iter().map(|(_, source)| argument(source)).collect();
     let scenarios = Scenarios { named: sources.into_iter().map(|(named, _)| named).collect(), arguments: arguments_again };
+    let runs = arguments.seeds.saturating_mul(scenarios.named.len() as u64);
+    if runs > RUNS_MAX {
+        return Err(Refused(format!("found {runs} runs, expected at most {RUNS_MAX}: `squall hunt` has no such limit")));
+    }
     let seeds = Seeds::new(arguments);
     let jobs = seeds.jobs(scenarios.named.len(), arguments.once);
     let campaign = Campaign::new(scenarios, jobs, arguments)?;

@@ -216,15 +216,22 @@ impl Record {
     }
 
     /// Writes the record into a folder, which is made if it does not exist. An existing record stays unchanged, with
-    /// everything that a person wrote into it.
+    /// everything that a person wrote into it. If that has changed its plan, this record gets a name with a number.
     ///
     /// # Errors
     /// If the folder or the file cannot be written.
     pub fn write(&self, folder: &Path) -> io::Result<PathBuf> {
         fs::create_dir_all(folder)?;
-        let path = folder.join(self.file_name());
-        if path.exists() {
-            return Ok(path);
+        let name = self.file_name();
+        let mut path = folder.join(&name);
+        for number in 2_u64.. {
+            if !path.exists() {
+                break;
+            }
+            if Self::read(&path).is_ok_and(|known| !known.is_edited()) {
+                return Ok(path);
+            }
+            path = folder.join(format!("{}-{number}.ron", name.trim_end_matches(".ron")));
         }
         let partial = folder.join(format!(".{}.partial-{:016x}", self.file_name(), self.plan.seed));
         write_whole(&path, &partial, &self.to_ron())?;

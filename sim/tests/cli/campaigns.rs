@@ -83,3 +83,38 @@ fn a_command_to_paste_names_the_file_that_was_run() {
         assert_eq!(status.code(), Some(11), "{replay}");
     }
 }
+
+#[test]
+fn a_disk_fault_takes_effect_only_if_it_hits_something() {
+    let folder = Folder::new("idle-disk-faults");
+    let faults = r#"    faults: [
+        (when: At("400ms"), what: DiskErrors(who: All, on: [Read])),
+        (when: At("400ms"), what: RotAt(who: Any, bits: 1, entry: 90000)),
+        (when: At("400ms"), what: LyingFsync(All)),
+    ],
+"#;
+    folder.write("idle.ron", brief(faults));
+    let said = folder.squall(&["run", "idle.ron", "--seeds", "20", "--json"]);
+    let never = json!([{"fault": 0, "kind": "disk_errors", "why": "never"}, {"fault": 1, "kind": "rot_at", "why": "never"}]);
+    assert_eq!(said.json()["results"][0]["untried"], never, "{said:?}");
+}
+
+#[test]
+fn a_walk_without_any_crash_point_is_vacuous() {
+    let folder = Folder::new("no-crash-points");
+    folder.write("own.ron", brief(""));
+    for (more, code) in [
+        (&["--only", "9:1:under"][..], 15),
+        (&["--only", "1:7:under:900:under"], 15),
+        (&["--every", "100000"], 15),
+        (&["--only", "1:7:under", "--every", "10"], 0),
+    ] {
+        assert_eq!(folder.squall(&[&["crashpoints", "own.ron", "--seed", "1"], more].concat()).code, code, "{more:?}");
+    }
+}
+
+#[test]
+fn more_runs_than_a_campaign_can_list_are_refused() {
+    let said = Folder::new("too-many-runs").squall(&["run", "--seeds", "10000000", "--time-limit", "1s"]);
+    assert!(said.code == 2 && said.only_line().contains("expected at most 100000000"), "{said:?}");
+}

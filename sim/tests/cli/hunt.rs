@@ -130,7 +130,7 @@ fn shards_run_different_seeds_and_are_added_up() {
     };
     let parts = [shard("1/3", "4", "a.ron"), shard("2/3", "6", "b.ron"), shard("3/3", "2", "c.ron")];
     let seeds: Vec<_> = parts.iter().map(|part| part["causes"][0]["seed"].as_u64().unwrap() % 3).collect();
-    assert_eq!(seeds, [2, 0, 1], "the first seed of the second scenario is 1,000,000,007");
+    assert_eq!(seeds, [0, 1, 2].map(|step| (seeds[0] + step) % 3), "shards take turns");
     let merged = folder.squall(&["hunt", "--merge", "a.ron", "b.ron", "c.ron", "--json"]);
     let json = merged.json();
     assert_eq!((merged.code, &json["runs"], &json["failed"]), (11, &12.into(), &6.into()), "{merged:?}");
@@ -154,6 +154,42 @@ fn a_missing_shard_is_no_success() {
     let folder = folder("hunt-missing");
     assert_eq!(folder.squall(&["hunt", "fine.ron", "--seed", "7", "--shard", "2/2", "--runs", "2", "--state", "b.ron"]).code, 0);
     assert_eq!(folder.squall(&["hunt", "--merge", "b.ron"]).code, 2);
+    let unrun = folder.read("b.ron").replace("2/2", "1/2");
+    let (before, rest) = unrun.split_once("ended: [").unwrap();
+    folder.write("a.ron", format!("{before}ended: []{}", rest.split_once(']').unwrap().1));
+    let merged = folder.squall(&["hunt", "--merge", "a.ron", "b.ron", "--json"]);
+    assert_eq!((merged.code, &merged.json()["missing_shards"]), (2, &json!([1])), "it was killed before its first run");
+}
+
+#[test]
+fn a_shard_that_is_killed_keeps_what_it_has_found() {
+    let folder = folder("hunt-killed");
+    let mut child = folder.command(&["hunt", "stalls.ron", "--state", "state.ron"]).stderr(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
+    assert!(lines.any(|line| line.unwrap().contains("is violated, recorded in ")));
+    child.kill().unwrap();
+    child.wait().unwrap();
+    assert_eq!(folder.squall(&["hunt", "--merge", "state.ron"]).code, 11);
+}
+
+#[test]
+fn a_panic_of_an_earlier_command_still_counts() {
+    let folder = folder("hunt-panicked");
+    assert_eq!(folder.squall(&["hunt", "fine.ron", "--runs", "1", "--state", "state.ron"]).code, 0);
+    let panics = r#"panics: [(name: "fine", seed: 3, message: "boom", replay: "squall replay fine")], exploration:"#;
+    folder.write("state.ron", folder.read("state.ron").replacen("exploration:", panics, 1));
+    for more in [&["--merge", "state.ron"][..], &["fine.ron", "--runs", "1", "--state", "state.ron"]] {
+        let said = folder.squall(&[&["hunt"], more].concat());
+        assert!(said.code == 70 && said.err.contains("fine seed 3: squall panicked: boom"), "{said:?}");
+    }
+}
+
+#[test]
+fn a_hunt_in_which_no_progress_is_demanded_is_vacuous() {
+    let folder = folder("hunt-unavailable");
+    folder.write("dead.ron", brief("    faults: [(when: At(\"10ms\"), permanent: true, what: Kill(All))],\n"));
+    let said = folder.squall(&["hunt", "dead.ron", "--arena", "world", "--runs", "128", "--json"]);
+    assert_eq!((said.code, &said.json()["results"][0]["unavailable"]), (15, &128.into()), "{said:?}");
 }
 
 #[test]

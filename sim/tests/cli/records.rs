@@ -77,6 +77,18 @@ fn what_a_person_wrote_into_a_record_stays() {
 }
 
 #[test]
+fn a_record_with_an_edited_plan_does_not_stand_for_its_failure_any_more() {
+    let (folder, file, _) = recorded("edited-again");
+    let edited = folder.read(&file).replacen("Violates(\"log-matching\")", "Pass", 1);
+    folder.write(&file, &edited);
+    for _ in 0..2 {
+        folder.squall(&["run", "doubtful.ron", "--seed", "3", "--out", "deep/records"]);
+    }
+    assert_eq!((folder.read(&file), folder.list("deep/records").len()), (edited, 2));
+    assert_eq!(folder.squall(&["replay", &file.replace(".ron", "-2.ron")]).code, 10);
+}
+
+#[test]
 fn an_edited_plan_is_replayed_as_such_and_said_so() {
     let (folder, file, said) = recorded("edited");
     let text = folder.read(&file);

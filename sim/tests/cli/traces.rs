@@ -62,6 +62,14 @@ fn another_build_is_compared_with_this_one() {
     let itself = env!("CARGO_BIN_EXE_squall");
     let same = folder.squall(&["replay", "calm", "--seed", "3", "--against", itself]);
     assert!(same.code == 0 && same.out.starts_with("no difference in "), "{same:?}");
+    folder.write("own.ron", brief(""));
+    let drawn = folder.squall(&["replay", "own.ron", "--against", itself]);
+    assert_eq!(drawn.code, 0, "both run the seed that was drawn: {drawn:?}");
+    folder.write("trace.txt", "earlier");
+    for more in [&["own.ron", "--against", itself][..], &["typo"]] {
+        assert_eq!(folder.squall(&[&["replay", "--trace-out", "trace.txt"], more].concat()).code, 2);
+    }
+    assert_eq!(folder.read("trace.txt"), "earlier");
     let none = folder.squall(&["replay", "calm", "--seed", "3", "--against", "/bin/false"]);
     assert!(none.code == 2 && none.err.contains("found no trace"), "{none:?}");
 }

@@ -24,7 +24,8 @@ pub(in crate::cli) struct Hunt {
     /// The seed that decides all runs [default: drawn and printed].
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
-    /// The number of runs at a time [default: the number of cores]. Results do not depend on it.
+    /// The number of runs at a time [default: the number of cores]. Verdicts do not depend on it, but the choice among
+    /// alike failures for a record may.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1024))]
     pub jobs: Option<u16>,
     /// The arena in which scenarios run [default: one of eight runs in madsim, the others in world].

@@ -51,7 +51,6 @@ struct ExplorerParts {
     failed: u64,
     /// The time at which a run last showed something new.
     new_at_ns: u64,
-    panics: Vec<PanicJson>,
     /// The reason why the last state is not in the file.
     unsaved: Option<String>,
     is_closed: bool,
@@ -84,7 +83,6 @@ impl Explorer {
                 runs: 0,
                 failed: 0,
                 new_at_ns: began_ns,
-                panics: Vec::new(),
                 unsaved: None,
                 is_closed: false,
             }),
@@ -127,10 +125,7 @@ impl Explorer {
             let sweep = Sweep { scenarios, jobs: &jobs, workers: self.workers, how: How::default(), stop: &self.stop };
             let ended = sweep.run_in_arenas(&|job| self.arena_of(*job), &Sums::new(scenarios), &KvSubject, self);
             ended.map_err(|(name, error)| format!("{name}: {error}"))?;
-            let mut parts = self.lock();
-            if !parts.is_closed {
-                self.save(&mut parts);
-            }
+            self.save();
         }
     }
 
@@ -147,7 +142,14 @@ impl Explorer {
     }
 
     /// Writes the state file, if there is one. An error is reported once, and the next generation tries again.
-    fn save(&self, parts: &mut ExplorerParts) {
+    fn save(&self) {
+        let mut parts = self.lock();
+        if !parts.is_closed {
+            self.save_parts(&mut parts);
+        }
+    }
+
+    fn save_parts(&self, parts: &mut ExplorerParts) {
         parts.state.cpu_ns = parts.cpu_before_ns.saturating_add(process_cpu_ns());
         parts.state.records = self.failures.records();
         let unsaved = self.file.as_ref().and_then(|file| write(&parts.state, file).err());
@@ -166,7 +168,7 @@ impl Explorer {
         }
         self.failures.close();
         let mut parts = self.lock();
-        self.save(&mut parts);
+        self.save_parts(&mut parts);
         parts.is_closed = true;
         self.witness.dismiss();
     }
@@ -175,7 +177,7 @@ impl Explorer {
     fn end(&self, arguments: &Hunt, stopped: Option<Stopped>, refused: Option<String>) -> u8 {
         let mut parts = self.lock();
         let mut summary = HuntSummary::new(&parts.state);
-        (summary.stopped, summary.panics) = (stopped, std::mem::take(&mut parts.panics));
+        summary.stopped = stopped;
         if arguments.json {
             // Serialization fails only for maps with keys that JSON does not allow, and there are none.
             let _ = output::json(&summary);
@@ -238,9 +240,13 @@ impl Listener for Explorer {
 
     fn ended(&self, job: &Job, judged: &Judged) {
         let again = self.command(job);
-        if self.add(job, &Findings::of(judged, &again))
-            && let Some(line) = self.failures.add(job, judged, &again)
-        {
+        let is_counted = self.add(job, &Findings::of(judged, &again));
+        if is_counted && judged.verdict() == Verdict::Unavailable {
+            *self.lock().state.unavailable.entry(self.scenarios.named[job.scenario].name.clone()).or_default() += 1;
+        }
+        if is_counted && let Some(line) = self.failures.add(job, judged, &again) {
+            // Saved first, because the process may be killed before its generation ends.
+            self.save();
             self.progress.say(&line);
         }
         self.witness.ended(&again);
@@ -250,9 +256,10 @@ impl Listener for Explorer {
         let (name, replay) = (self.scenarios.named[job.scenario].name.clone(), self.command(job));
         self.progress.say(&format!("{name} seed {}: squall panicked: {said}", job.seed));
         self.witness.ended(&replay);
+        self.lock().state.panics.push(PanicJson { name, seed: job.seed, message: said.to_owned(), replay });
         // Without this, the generation would never end.
         self.add(job, &Findings::default());
-        self.lock().panics.push(PanicJson { name, seed: job.seed, message: said.to_owned(), replay });
+        self.save();
     }
 }
 

@@ -7,7 +7,7 @@ use super::arguments::Hunt;
 use super::state::{HuntState, StateFile};
 use super::summary::HuntSummary;
 use crate::campaign::verdict::Verdict;
-use crate::cli::{Refused, USAGE, output, shown};
+use crate::cli::{PANIC, Refused, USAGE, output, shown};
 
 /// A state, and the name of its file.
 type Named<'a> = (&'a Path, HuntState);
@@ -16,7 +16,9 @@ pub(super) fn merge(arguments: &Hunt) -> Result<u8, Refused> {
     let shards = by_number(read(&arguments.merge)?);
     let Some((_, (_, first))) = shards.first_key_value() else { return Ok(USAGE) };
     let count = first.exploration.shard.count();
-    let missing: Vec<u32> = (1..=count).filter(|number| !shards.contains_key(number)).collect();
+    // A shard writes its file before its first run.
+    let has_run = |number: &u32| shards.get(number).is_some_and(|(_, state)| state.exploration.runs() > 0);
+    let missing: Vec<u32> = (1..=count).filter(|number| !has_run(number)).collect();
     let mut sum = first.clone();
     for (_, state) in shards.values().skip(1) {
         sum.merge(state);
@@ -32,6 +34,7 @@ pub(super) fn merge(arguments: &Hunt) -> Result<u8, Refused> {
         eprintln!("\nmissing shards of {count}: {}", missing.join(", "));
     }
     match summary.verdict() {
+        _ if !summary.panics.is_empty() => Ok(PANIC),
         Verdict::Pass if !missing.is_empty() => Ok(USAGE),
         verdict => Ok(verdict.code()),
     }

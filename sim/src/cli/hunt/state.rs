@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::arena::ArenaKind;
 use crate::arena::kind::Arenas;
 use crate::campaign::exploration::{Exploration, Explored};
+use crate::cli::output::PanicJson;
 use crate::scenario::error::{parse_ron, read_file};
 use crate::scenario::{Invalid, Path as FieldPath, ScenarioError};
 use crate::seeds::FINGERPRINT;
@@ -37,13 +38,28 @@ pub(super) struct HuntState {
     pub cpu_ns: u64,
     /// The first record of each cause.
     pub records: BTreeMap<String, String>,
+    /// By the name of a scenario: its runs in which no progress was demanded, though it does not expect that.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unavailable: BTreeMap<String, u64>,
+    /// Panics of squall itself. Their runs count as ended.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub panics: Vec<PanicJson>,
     pub exploration: Exploration,
 }
 
 impl HuntState {
     pub fn new(arenas: Arenas, exploration: Exploration) -> Self {
         let (fingerprint, arena) = (FINGERPRINT.to_owned(), arenas.name().to_owned());
-        Self { format: FORMAT, fingerprint, arena, cpu_ns: 0, records: BTreeMap::new(), exploration }
+        Self {
+            format: FORMAT,
+            fingerprint,
+            arena,
+            cpu_ns: 0,
+            records: BTreeMap::new(),
+            unavailable: BTreeMap::new(),
+            panics: Vec::new(),
+            exploration,
+        }
     }
 
     /// The arenas. [`StateFile::read`] accepts no unknown ones.
@@ -74,6 +90,11 @@ impl HuntState {
         for (cause, file) in &other.records {
             self.records.entry(cause.clone()).or_insert_with(|| file.clone());
         }
+        for (name, runs) in &other.unavailable {
+            let sum = self.unavailable.entry(name.clone()).or_default();
+            *sum = sum.saturating_add(*runs);
+        }
+        self.panics.extend_from_slice(&other.panics);
         self.exploration.merge(&other.exploration);
     }
 

@@ -6,9 +6,10 @@ use std::fmt::Write as _;
 use serde::Serialize;
 
 use super::state::HuntState;
-use crate::campaign::exploration::{Exploration, Explored};
+use crate::campaign::exploration::{Exploration, Explored, RUNS_TO_MISS};
 use crate::campaign::findings::Findings;
 use crate::campaign::shard::Shard;
+use crate::campaign::sweep::UNAVAILABLE_ONE_IN;
 use crate::campaign::verdict::Verdict;
 use crate::cli::output::{PanicJson, Stopped};
 use crate::cli::shown;
@@ -26,7 +27,7 @@ pub(super) struct HuntSummary {
     /// The part that was run. A merged summary has none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shard: Option<Shard>,
-    /// Parts of a merged summary that have no state file.
+    /// Parts of a merged summary that have no state file, or one without runs.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub missing_shards: Vec<u32>,
     runs: u64,
@@ -53,6 +54,8 @@ struct HuntedScenario {
     /// Marks of its `sometimes` that many runs have not reached.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     missing: Vec<Mark>,
+    /// Runs in which no progress was demanded.
+    unavailable: u64,
 }
 
 #[derive(Debug, Serialize)]
@@ -101,17 +104,17 @@ impl HuntSummary {
             cpu_ns: state.cpu_ns,
             marks: findings.marks(),
             features: features(exploration),
-            results: exploration.scenarios.iter().map(HuntedScenario::new).collect(),
+            results: exploration.scenarios.iter().map(|scenario| HuntedScenario::new(scenario, state)).collect(),
             causes,
             stopped: None,
-            panics: Vec::new(),
+            panics: state.panics.clone(),
         }
     }
 
     /// The worst verdict.
     pub fn verdict(&self) -> Verdict {
         // Without any run, nothing was tested.
-        let is_vacuous = self.runs == 0 || self.results.iter().any(|result| !result.missing.is_empty());
+        let is_vacuous = self.runs == 0 || self.results.iter().any(|of| !of.missing.is_empty() || of.is_often_unavailable());
         let otherwise = if is_vacuous { Verdict::Vacuous } else { Verdict::Pass };
         self.causes.iter().map(|cause| cause.verdict).min().unwrap_or(otherwise)
     }
@@ -131,6 +134,12 @@ impl HuntSummary {
         for (name, HuntedScenario { runs, missing, .. }) in names.iter().zip(&self.results) {
             missing.iter().for_each(|mark| _ = writeln!(out, "{name}: found no {mark} in {runs} runs, expected it sometimes"));
         }
+        for (name, of) in names.iter().zip(&self.results).filter(|(_, of)| of.is_often_unavailable()) {
+            let _ = writeln!(out, "{name}: found {} of {} runs unavailable, expected at most a tenth", of.unavailable, of.runs);
+        }
+        for PanicJson { name, seed, message, replay } in &self.panics {
+            let _ = writeln!(out, "\n{} seed {seed}: squall panicked: {message}\n  again: {replay}", shown::name(name));
+        }
         for HuntedCause { cause, runs, name, seed, message, replay, seed_file, .. } in self.causes.iter().rev() {
             let _ = writeln!(out, "\n{cause}\n  failed runs: {runs}");
             if let Some(file) = seed_file {
@@ -143,7 +152,7 @@ impl HuntSummary {
 }
 
 impl HuntedScenario {
-    fn new(scenario: &Explored) -> Self {
+    fn new(scenario: &Explored, state: &HuntState) -> Self {
         let (runs, findings) = (scenario.runs_ended(), &scenario.findings);
         Self {
             name: scenario.name.clone(),
@@ -151,7 +160,12 @@ impl HuntedScenario {
             failed: findings.failed(),
             features: findings.count(),
             missing: scenario.missing(),
+            unavailable: state.unavailable.get(&scenario.name).copied().unwrap_or(0),
         }
+    }
+
+    const fn is_often_unavailable(&self) -> bool {
+        self.runs >= RUNS_TO_MISS && self.unavailable.saturating_mul(UNAVAILABLE_ONE_IN) > self.runs
     }
 }
 
