@@ -14,12 +14,10 @@ use squall_raft::process::{DiskError, FileName};
 
 use super::directory::FileId;
 use super::file::{Edit, File, Hold, Pending};
-use super::{Disk, Draw, FaultOutcome, Stamp};
+use super::{Disk, Draw, FaultOutcome, SECTOR, Stamp};
 use crate::entropy::v1::below;
 
 use super::device::Field;
-
-const SECTOR: u64 = 512;
 
 /// The number of attempts to find a wrong place for a misdirected read.
 const TRIES: u64 = 8;

@@ -182,31 +182,19 @@ impl Device {
 
     /// Begins a lasting fault, or applies one that happens only once.
     pub(crate) fn inflict(&mut self, id: u32, fault: DiskFault) -> FaultOutcome {
-        match fault {
-            DiskFault::Rot { .. } | DiskFault::RotIn { .. } | DiskFault::Wipe | DiskFault::Replace => {
-                self.disk.befall(self.key, fault)
-            }
-            DiskFault::Errors { .. }
-            | DiskFault::Full { .. }
-            | DiskFault::Lying { .. }
-            | DiskFault::Misdirect { .. }
-            | DiskFault::Reorder => {
-                self.faults.begin(id, fault);
-                self.limit();
-                FaultOutcome::Done
-            }
+        if !fault.lasts() {
+            return self.disk.befall(self.key, fault);
         }
+        self.faults.begin(id, fault, self.disk.used_bytes());
+        self.disk.capacity_bytes = self.faults.capacity_bytes();
+        FaultOutcome::Done
     }
 
     /// Ends a lasting fault. False if there is none with this number.
     pub(crate) fn relieve(&mut self, id: u32) -> bool {
         let ended = self.faults.end(id);
-        self.limit();
+        self.disk.capacity_bytes = self.faults.capacity_bytes();
         ended
-    }
-
-    fn limit(&mut self) {
-        self.disk.limit(self.faults.free_bytes());
     }
 
     /// Sets a breakpoint before the completion of the operation with this number. The first one of a boot is 1.
@@ -225,12 +213,17 @@ impl Device {
         self.executed_at_crash = Some(executed);
     }
 
-    /// Queues an operation. True if it is the first, so that its completion must be scheduled.
+    /// Queues an operation. True if it is in progress now, so that its completion must be scheduled.
     pub(crate) fn issue(&mut self, op: OpId, what: DiskOp) -> bool {
         // Built in place, to save a move (see `Effects::push_with`).
         self.queue.extend(std::iter::once_with(|| Issued { op, what, stamp: self.next }));
         self.next.ordinal += 1;
-        self.queue.len() == 1
+        // A store seldom has more than two operations in flight, so the second one must be able to overtake.
+        let overtakes = !self.faults.is_calm() && self.queue.len() > 1 && self.pick() == self.queue.len() - 1;
+        if overtakes {
+            self.serving = self.queue.len() - 1;
+        }
+        overtakes || self.queue.len() == 1
     }
 
     /// The latency of the operation in progress, counted from now, and bits to break ties. `None` if there is no

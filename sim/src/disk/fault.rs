@@ -103,6 +103,16 @@ pub enum DiskFault {
     Replace,
 }
 
+impl DiskFault {
+    /// True if the fault stays until it is cleared. The others happen once.
+    pub(crate) const fn lasts(&self) -> bool {
+        match self {
+            Self::Errors { .. } | Self::Full { .. } | Self::Lying { .. } | Self::Misdirect { .. } | Self::Reorder => true,
+            Self::Rot { .. } | Self::RotIn { .. } | Self::Wipe | Self::Replace => false,
+        }
+    }
+}
+
 /// The outcome of a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultOutcome {
@@ -150,7 +160,11 @@ impl InForce {
         self.0.is_empty()
     }
 
-    pub(super) fn begin(&mut self, id: u32, fault: DiskFault) {
+    /// Begins a fault. The free space of a [`DiskFault::Full`] is kept as that of the empty device, so that it stays the same.
+    pub(super) fn begin(&mut self, id: u32, mut fault: DiskFault, used_bytes: u64) {
+        if let DiskFault::Full { free_bytes } = &mut fault {
+            *free_bytes = free_bytes.saturating_add(used_bytes);
+        }
         self.0.push((id, fault));
     }
 
@@ -164,8 +178,8 @@ impl InForce {
         self.0.iter().any(|(_, fault)| *fault == DiskFault::Reorder)
     }
 
-    /// The free space that the strictest [`DiskFault::Full`] leaves.
-    pub(super) fn free_bytes(&self) -> Option<u64> {
+    /// The total size of files that the strictest [`DiskFault::Full`] allows.
+    pub(super) fn capacity_bytes(&self) -> Option<u64> {
         let free =
             |(_, fault): &(u32, DiskFault)| if let DiskFault::Full { free_bytes } = fault { Some(*free_bytes) } else { None };
         self.0.iter().filter_map(free).min()

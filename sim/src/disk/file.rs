@@ -12,7 +12,7 @@ use squall_raft::store::zeros;
 
 use super::content::{Content, FILE_LEN_MAX};
 use super::device::Field;
-use super::{Disk, Draw, Stamp};
+use super::{Disk, Draw, SECTOR, Stamp};
 
 /// A change that is not on the medium, was not promised, or lies over such a change.
 #[derive(Clone, Debug)]
@@ -24,6 +24,8 @@ pub(super) struct Pending<T> {
     pub(super) on_media: bool,
     /// A sync answered Ok for it.
     pub(super) promised: bool,
+    /// It is one sector of a write that a failed sync has torn.
+    is_piece: bool,
 }
 
 /// The reason why a change does not reach the medium. Each fault says whether its consequences lie outside the atlas.
@@ -49,7 +51,7 @@ impl Hold {
 
 impl<T> Pending<T> {
     pub(super) const fn new(stamp: Stamp, what: T) -> Self {
-        Self { stamp, what, hold: Hold::Dirty, on_media: false, promised: false }
+        Self { stamp, what, hold: Hold::Dirty, on_media: false, promised: false, is_piece: false }
     }
 }
 
@@ -57,6 +59,33 @@ impl<T> Pending<T> {
 pub(super) enum Edit {
     Write { offset: u64, bytes: Bytes },
     Truncate { len: u64 },
+}
+
+impl Pending<Edit> {
+    /// True if the next honest sync has to write the edit.
+    fn is_dirty(&self) -> bool {
+        self.hold == Hold::Dirty && !self.on_media
+    }
+
+    /// The parts of the edit that a failed sync keeps or forgets each by itself, with their numbers: the sectors of half of
+    /// the dirty writes, and otherwise the whole edit.
+    fn pieces(self, draw: &Draw<'_>) -> Vec<(u64, Self)> {
+        let tears = self.is_dirty() && draw(self.stamp, 0, Field::SyncFailed) & 2 == 2;
+        match &self.what {
+            Edit::Write { offset, bytes } if tears && offset % SECTOR + bytes.len() as u64 > SECTOR => {
+                let (mut offset, mut rest, mut pieces) = (*offset, bytes.clone(), Vec::new());
+                while !rest.is_empty() {
+                    let bytes = rest.split_to(usize::try_from(SECTOR - offset % SECTOR).unwrap_or(usize::MAX).min(rest.len()));
+                    let len = bytes.len() as u64;
+                    let piece = Self { is_piece: true, ..Self::new(self.stamp, Edit::Write { offset, bytes }) };
+                    pieces.push((1 + offset / SECTOR, piece));
+                    offset += len;
+                }
+                pieces
+            }
+            _ => vec![(0, self)],
+        }
+    }
 }
 
 /// A promised write that may be the end of a log.
@@ -194,7 +223,7 @@ impl File {
         let mut from = u64::MAX;
         let mut edits = std::mem::take(&mut self.edits);
         for edit in &mut edits {
-            if edit.hold == Hold::Dirty && !edit.on_media {
+            if edit.is_dirty() {
                 edit.hold = Hold::Lied { outside_atlas };
             }
             from = from.min(self.promise(edit));
@@ -211,19 +240,18 @@ impl File {
             return;
         }
         self.part();
-        let mut edits = std::mem::take(&mut self.edits);
-        for edit in edits.iter_mut().filter(|edit| edit.hold == Hold::Dirty && !edit.on_media) {
-            if draw(edit.stamp, 0, Field::SyncFailed) & 1 == 1 {
+        for (number, mut edit) in std::mem::take(&mut self.edits).into_iter().flat_map(|edit| edit.pieces(draw)) {
+            if edit.is_dirty() && draw(edit.stamp, number, Field::SyncFailed) & 1 == 1 {
                 edit.what.apply(&mut self.media);
                 edit.on_media = true;
-            } else {
+            } else if edit.is_dirty() {
                 edit.hold = Hold::Forgotten;
             }
+            self.edits.push(edit);
         }
         if reverts {
-            edits.retain(|edit| edit.hold != Hold::Forgotten);
+            self.edits.retain(|edit| edit.hold != Hold::Forgotten);
         }
-        self.edits = edits;
         self.len = self.seen().len();
     }
 
@@ -233,7 +261,8 @@ impl File {
         if edit.hold == Hold::Forgotten || std::mem::replace(&mut edit.promised, true) {
             return u64::MAX;
         }
-        if let Edit::Write { offset, bytes } = &edit.what {
+        // A piece is no frame, so the log ends where it did.
+        if let (Edit::Write { offset, bytes }, false) = (&edit.what, edit.is_piece) {
             self.latest.note(*offset, offset + bytes.len() as u64, bytes);
         }
         let Some(parted) = &mut self.parted else { return u64::MAX };
@@ -358,11 +387,6 @@ impl Disk {
     /// The total size of all files. A removed file frees its bytes.
     pub(super) fn used_bytes(&self) -> u64 {
         self.folder.live.iter().filter_map(|(_, id)| self.files[id.at()].as_deref()).map(|file| file.len).sum()
-    }
-
-    /// Limits the further growth of all files to this many bytes. `None` removes the limit.
-    pub(super) fn limit(&mut self, free_bytes: Option<u64>) {
-        self.capacity_bytes = free_bytes.map(|free| self.used_bytes().saturating_add(free));
     }
 
     /// Checks that the device has room for a file of this length.

@@ -49,6 +49,9 @@ pub struct Stamp {
     pub ordinal: u64,
 }
 
+/// The bytes that a device writes at once.
+const SECTOR: u64 = 512;
+
 /// Draws bits for an operation. The arguments are its stamp, a sector or another number, and the purpose of the draw.
 type Draw<'a> = dyn Fn(Stamp, u64, Field) -> u64 + 'a;
 

@@ -20,10 +20,8 @@ use super::content::Content;
 use super::device::Field;
 use super::directory::Folder;
 use super::file::{Edit, File, Hold, Pending};
-use super::{Disk, Draw, Stamp};
+use super::{Disk, Draw, SECTOR, Stamp};
 use crate::entropy::v1::{below, chance_ppm, mix};
-
-const SECTOR: u64 = 512;
 
 /// The possible shares of kept unsynced changes. Each power loss draws one of them.
 const KEPT_PPM: [u32; 4] = [0, 250_000, 500_000, 900_000];

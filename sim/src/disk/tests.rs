@@ -93,7 +93,7 @@ fn a_sync_that_failed_forgets_and_no_later_one_makes_good_for_it() {
     for seed in 0..120 {
         let mut device = with_file(seed);
         device.inflict(7, errors(SYNC, Some(1)));
-        ok(&mut device, write(0, 1, 600));
+        ok(&mut device, write(0, 1, 500));
         assert_eq!(carry_out(&mut device, sync()).result, Err(DiskError::Io));
         assert!(device.disk().promised(&name()).is_some_and(super::Content::is_empty), "nobody was promised anything");
         if seed % 2 == 0 {
@@ -108,7 +108,7 @@ fn a_sync_that_failed_forgets_and_no_later_one_makes_good_for_it() {
         ok(&mut device, sync());
         ok(&mut device, write_sync(1_000, 2, 10));
         let promised = promised(device.disk())[&name()].clone();
-        assert!(promised[..600].iter().all(|byte| *byte == promised[0]) && promised[1_000..] == [2; 10]);
+        assert!(promised[..500].iter().all(|byte| *byte == promised[0]) && promised[1_000..] == [2; 10]);
         assert!(device.disk().is_intact());
         assert_eq!(device.lose_power().broken, 0, "nobody was promised what is gone");
         let left = read(&mut device);
@@ -116,6 +116,22 @@ fn a_sync_that_failed_forgets_and_no_later_one_makes_good_for_it() {
         lost += usize::from(!seen.is_empty() && left[0] == 0);
     }
     assert!(shows_new > 10 && shows_old > 10 && lost > 10, "{shows_new} {shows_old} {lost}");
+}
+
+#[test]
+fn a_sync_that_failed_may_leave_any_sectors_of_one_write() {
+    let mut left = BTreeSet::new();
+    for seed in 0..200 {
+        let mut device = with_file(seed);
+        ok(&mut device, write_sync(0, 9, 1_536));
+        device.inflict(7, errors(SYNC, Some(1)));
+        assert_eq!(carry_out(&mut device, write_sync(500, 1, 600)).result, Err(DiskError::Io));
+        device.lose_power();
+        let bytes = read(&mut device);
+        assert_eq!((bytes[499], bytes[1_100], bytes[500], bytes[512]), (9, 9, bytes[511], bytes[1_023]));
+        left.insert([bytes[500], bytes[512], bytes[1_024]]);
+    }
+    assert_eq!(left.len(), 8, "{left:?}");
 }
 
 #[test]
@@ -233,6 +249,16 @@ fn a_full_device_refuses_what_grows_and_takes_what_fits() {
 }
 
 #[test]
+fn another_fault_gives_a_full_device_no_room() {
+    let mut device = with_file(1);
+    device.inflict(7, DiskFault::Full { free_bytes: 100 });
+    ok(&mut device, write_sync(0, 1, 100));
+    device.inflict(8, DiskFault::Reorder);
+    device.relieve(8);
+    assert_eq!(carry_out(&mut device, write_sync(100, 1, 1)).result, Err(DiskError::NoSpace));
+}
+
+#[test]
 fn rot_flips_bits_that_stay_promised_and_spares_the_end_of_a_log() {
     let mut device = with_file(1);
     for n in 0..40 {
@@ -306,6 +332,19 @@ fn a_device_that_reorders_completes_a_sync_behind_what_it_makes_durable() {
         orders.insert(order);
     }
     assert!(orders.len() > 20, "{}", orders.len());
+}
+
+#[test]
+fn the_second_of_two_operations_may_overtake() {
+    let overtakes = |seed: &u64| {
+        let mut device = with_file(*seed);
+        device.inflict(7, DiskFault::Reorder);
+        assert!(device.issue(OpId::default(), write(0, 1, 10)));
+        let is_in_progress = device.issue(OpId::default(), write(600, 1, 10));
+        assert_eq!(device.complete().and_then(|done| done.touch), is_in_progress.then_some(DiskAnomaly::OutOfOrder));
+        is_in_progress
+    };
+    assert!((30..70).contains(&(0..100).filter(overtakes).count()));
 }
 
 fn op() -> impl Strategy<Value = DiskOp> {

@@ -4,6 +4,7 @@
 //! Not here: the invariants of a single node ([`Node::audit`]), and those of an idle cluster (`phases::silence`).
 
 use squall_checkers::violation::{Property, Violation};
+use squall_raft::applier::StateMachine;
 use squall_raft::core::Core;
 use squall_raft::core::role::Role;
 use squall_raft::entry::Payload;
@@ -69,6 +70,26 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             if let Some(Err(error)) = self.arena.with_process(node, audit) {
                 self.found_in(node, &error);
             }
+            if self.judge.has_regrouped() {
+                self.audit_members(node);
+            }
+        }
+    }
+
+    /// Nodes with the same entry know the same members there. A node with wrong ones does harm only in a rare partition.
+    fn audit_members(&mut self, node: NodeId) {
+        let own = |process: &Node<S::Machine>| {
+            let core = knowing_members(process)?;
+            Some((core.log().last(), core.membership().clone()))
+        };
+        let Some((last, members)) = self.arena.with_process(node, own).flatten() else { return };
+        let differs = |process: &Node<S::Machine>| {
+            let is_known = |core: &&Core| core.log().holds(last) && core.snapshot().index <= last.index;
+            knowing_members(process).filter(is_known).is_some_and(|core| *core.members_at(last.index) != members)
+        };
+        if let Some(other) = self.arena.node_ids().find(|other| self.arena.with_process(*other, differs) == Some(true)) {
+            let found = format!("node {node} and node {other} have the entry {last}, and know different members there");
+            self.judge.found(Some(Violation::new(Property::ElectionSafety, found)));
         }
     }
 
@@ -179,12 +200,14 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         node
     }
 
-    /// Compares a leader's records with the acknowledgements that it got. Records begin anew when the members change.
+    /// Compares a leader's records with the acknowledgements that it got. Records may begin anew when the members change.
     fn audit_matched(&self, node: NodeId, core: &Core) -> Result<(), String> {
         let Role::Leader(leader) = core.role() else { return Ok(()) };
-        for (follower, progress) in leader.followers.iter().filter(|_| !self.judge.has_regrouped()) {
-            let (found, expected) = (progress.matched.0, self.judge.acknowledged(node.0, follower.0, core.hard_state().term.0));
-            if found != expected {
+        for (follower, progress) in &leader.followers {
+            let (heard, index) = self.judge.acknowledged(node.0, follower.0, core.hard_state().term.0);
+            let is_renewed = core.membership().contains(*follower) && heard < core.membership().incarnation(*follower);
+            let (found, expected) = (progress.matched.0, if is_renewed { 0 } else { index });
+            if found > expected || found < expected && !self.judge.has_regrouped() {
                 return Err(format!("found node {follower} matched at {found}, and it has acknowledged index {expected}"));
             }
         }
@@ -230,6 +253,11 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
                 .min()
         })?
     }
+}
+
+/// The core of a node, unless damage may hide its members.
+fn knowing_members<M: StateMachine>(process: &Node<M>) -> Option<&Core> {
+    process.core().filter(|core| !core.log().has_lost_members() && !core.log().is_damaged())
 }
 
 /// The entries whose payloads a node has lost.

@@ -56,6 +56,7 @@ use self::judge::releases::Releases;
 use self::live::Live;
 use self::phases::liveness::Tenure;
 use self::phases::renewal::Renewal;
+use self::phases::safety::Lurking;
 use self::phases::supervisor::Supervisor;
 use self::settings::SettingsError;
 use self::subject::Subject;
@@ -115,8 +116,9 @@ pub struct Run<S: Subject, A = World<Node<<S as Subject>::Machine>>> {
     core: Vec<NodeId>,
     /// The nodes that clients ask, in ascending order: the core, and a leader that has removed all of it.
     asked: Vec<NodeId>,
-    /// Faults that began, by their place in the plan, and whether they took effect.
+    /// By place in the plan: true for a fault that took effect, false for one that the atlas forbade.
     tried: BTreeMap<u32, bool>,
+    lurking: Vec<Lurking>,
     /// Restarts nodes that halted.
     supervisor: Supervisor,
     /// Members that have lost their disk and do not vote yet.
@@ -129,6 +131,8 @@ pub struct Run<S: Subject, A = World<Node<<S as Subject>::Machine>>> {
     tenure: Option<Tenure>,
     /// The end of the safety phase.
     healed_at_ns: u64,
+    /// The commit index that the time limit of the liveness phase allows for.
+    backlog: u64,
     /// From this time on nothing disturbs the cluster, not even late duplicates.
     quiet_at_ns: u64,
     instant: (u64, u64),
@@ -267,12 +271,14 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             core: (1..=plan.nodes).map(NodeId).collect(),
             asked: (1..=plan.nodes).map(NodeId).collect(),
             tried: BTreeMap::new(),
+            lurking: Vec::new(),
             supervisor: Supervisor::new(entropy),
             lost: BTreeMap::new(),
             databases: BTreeMap::new(),
             members: BTreeMap::new(),
             tenure: None,
             healed_at_ns: 0,
+            backlog: 0,
             quiet_at_ns: u64::MAX,
             instant: (0, 0),
             audit_turn: audits::Turn::default(),
@@ -331,7 +337,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         &self.arena
     }
 
-    /// Faults that have begun, by their place in the plan, and whether they took effect. The atlas may have forbidden a fault.
+    /// By place in the plan: true for a fault that took effect, false for one that the atlas forbade.
     #[must_use]
     pub const fn tried(&self) -> &BTreeMap<u32, bool> {
         &self.tried
@@ -526,7 +532,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     #[cold]
     fn judge_lost_session(&mut self, unused_ns: u64) {
         let (expiry_ns, sessions_max) = (self.plan.engine.session_expiry.0, self.plan.engine.limits.sessions_max);
-        let may_be_full = self.judge.applied_last.is_some_and(|(.., index)| index > sessions_max);
+        let may_be_full = self.judge.registrations_max() > sessions_max;
         let may_be_old = expiry_ns > 0 && self.judge.led_ns_max(unused_ns) >= expiry_ns;
         if self.options.checks && !may_be_full && !may_be_old {
             let found = format!("found a session closed at most {unused_ns} ns after its last command, and there is room for it");

@@ -132,6 +132,13 @@ impl<P: Process> World<P> {
         let (Some(a), Some(b)) = (self.running(one), self.running(other).filter(|_| one != other)) else {
             return false;
         };
+        self.reset_links(a, b, observer);
+        true
+    }
+
+    /// Resets the links between the nodes at two positions. Links keep their queues while a node is down.
+    fn reset_links(&mut self, a: usize, b: usize, observer: &mut impl Observer<P>) {
+        let (one, other) = (self.nodes[a].id, self.nodes[b].id);
         let ways = [a * self.nodes.len() + b, b * self.nodes.len() + a];
         let way = |packet: &Packet<P::Message>| packet.from as usize * self.nodes.len() + packet.to as usize;
         let is_lost =
@@ -141,18 +148,17 @@ impl<P: Process> World<P> {
         for way in ways {
             self.links[way].reset(number);
         }
-        true
     }
 
     /// Shortens delays that reach beyond a time. Connections that would still carry messages or requests after it are
     /// reset. A disk operation that would end after it is rescheduled as if it began now.
     pub fn cut_short(&mut self, until_ns: u64, observer: &mut impl Observer<P>) {
-        let ids: Vec<NodeId> = self.nodes().collect();
-        for (at, one) in ids.iter().enumerate() {
-            for (other_at, other) in ids.iter().enumerate().skip(at + 1) {
-                let ways = [at * ids.len() + other_at, other_at * ids.len() + at];
+        let count = self.nodes.len();
+        for at in 0..count {
+            for other in at + 1..count {
+                let ways = [at * count + other, other * count + at];
                 if ways.into_iter().any(|way| self.links[way].is_idle_from_ns() > until_ns) {
-                    self.reset(*one, *other, observer);
+                    self.reset_links(at, other, observer);
                 }
             }
             if self.nodes[at].disk_event.is_some() && self.nodes[at].disk_due_ns > until_ns {

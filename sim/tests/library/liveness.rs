@@ -139,3 +139,28 @@ fn a_cluster_that_elects_once_is_found_where_its_leader_is_lost_for_ever() {
         stall(&bundled(name), 2, how);
     }
 }
+
+/// Node 1 has halted when the healing comes, and its disk is damaged. So it starts later.
+#[test]
+fn delays_end_with_the_healing_for_a_node_that_is_down() {
+    let text = r#"Scenario(nodes: 5, safety: "3s", clients: [Kv()], faults: [
+        (when: At("1s"), what: RotAt(who: Node(1), bits: 1, entry: 20)),
+        (when: At("1500ms"), lasts: "500ms", what: Link(from: All, to: All, latency: "60s")),
+        (when: At("2s"), what: DiskErrors(who: Node(1))),
+        (when: At("2100ms"), lasts: "10ms", what: Kill(Node(1)))])"#;
+    assert_eq!(sweep(Scenario::parse("late", text).expect("a valid scenario"), 4).verdict(), Verdict::Pass);
+}
+
+#[test]
+fn marks_of_cuts_go_by_the_links_of_the_leader() {
+    let marks = |cut: &str| {
+        let text =
+            format!(r#"Scenario(nodes: 5, safety: "1500ms", clients: [Kv()], faults: [(when: At("1s"), what: Cut({cut}))])"#);
+        let outcome = run(&Scenario::parse("cut", &text).expect("a valid scenario"), 1, How::default()).outcome;
+        let marks = outcome.expect("an outcome").marks;
+        [Mark::OneWayCutOfLeader, Mark::MinorityPartition, Mark::MajorityPartition].map(|mark| marks.contains_key(&mark))
+    };
+    assert_eq!(marks("OneWay(from: Follower, to: Leader)"), [true, false, false]);
+    assert_eq!(marks("Groups([[1], [2], [3], [4], [5]])"), [false, true, false]);
+    assert_eq!(marks("Split(with: Leader, size: 3)"), [false, false, true]);
+}

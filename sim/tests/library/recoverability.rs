@@ -73,3 +73,10 @@ fn storms_of_disks_are_of_the_seed_alone() {
         assert_eq!(hash(&first), hash(&second), "seed {seed}");
     }
 }
+
+#[test]
+fn misdirected_writes_of_all_nodes_hit_as_many_as_the_atlas_allows() {
+    let outcome =
+        run(plan(r#"faults: [(when: At("1s"), what: Misdirect(who: All, writes: 1))]"#, 1)).outcome.expect("an outcome");
+    assert_eq!(outcome.marks.get(&Mark::WriteWentAstray), Some(&1));
+}

@@ -62,8 +62,16 @@ struct Counts {
     /// Those whose tasks have not run yet.
     unsent: AtomicU64,
     unanswered: AtomicU64,
+    /// Orders of operators without an answer.
+    orders: AtomicU64,
     lost: AtomicU64,
     not_ready: AtomicU64,
+}
+
+impl Counts {
+    const fn waiting(&self, is_order: bool) -> &AtomicU64 {
+        if is_order { &self.orders } else { &self.unanswered }
+    }
 }
 
 impl Gateway {
@@ -79,6 +87,11 @@ impl Gateway {
     /// The number of requests that have neither an answer nor lost their connection. Orders of operators do not count.
     pub(super) fn unanswered(&self) -> u64 {
         self.counts.unanswered.load(Relaxed)
+    }
+
+    /// The same for orders of operators, which may wait for other members.
+    pub(super) fn unanswered_orders(&self) -> u64 {
+        self.counts.orders.load(Relaxed)
     }
 
     /// The number of requests that have lost their connection before an answer came.
@@ -102,15 +115,15 @@ impl Gateway {
         let (from, connection, shared) = (self.node, Arc::clone(&self.connection), Arc::clone(&self.shared));
         // This task is never awaited. The number of such tasks is bounded, because each client of the run waits before it
         // asks again.
-        let (counts, one) = (Arc::clone(&self.counts), u64::from(!is_patient(&request)));
-        counts.unanswered.fetch_add(one, Relaxed);
+        let (counts, is_order) = (Arc::clone(&self.counts), is_patient(&request));
+        counts.waiting(is_order).fetch_add(1, Relaxed);
         counts.unsent.fetch_add(1, Relaxed);
         let machine = self.machine;
         self.clients.spawn(async move {
             counts.unsent.fetch_sub(1, Relaxed);
             let is_command = matches!(request, Request::Command { .. });
             let answer = connection.call(request).await;
-            counts.unanswered.fetch_sub(one, Relaxed);
+            counts.waiting(is_order).fetch_sub(1, Relaxed);
             if let Ok(reply) = answer {
                 let is_not_ready = is_command && reply == Reply::Refused(Refused::NotReady);
                 counts.not_ready.fetch_add(u64::from(is_not_ready), Relaxed);

@@ -219,7 +219,9 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         if self.hosts.iter().any(|host| host.status != Status::Up) || self.cuts.values().any(|cuts| *cuts > 0) {
             return;
         }
-        let open = |gateways: &[Gateway]| gateways.iter().position(|gateway| gateway.unanswered() > 0);
+        let is_at_rest = self.is_at_rest;
+        let unanswered = |gateway: &Gateway| gateway.unanswered() + if is_at_rest { gateway.unanswered_orders() } else { 0 };
+        let open = |gateways: &[Gateway]| gateways.iter().position(|gateway| unanswered(gateway) > 0);
         for _ in 0..PATIENCE {
             if open(&self.gateways).is_none() {
                 break;
@@ -227,7 +229,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             self.wait(100_000_000);
         }
         if let Some(at) = open(&self.gateways) {
-            let (node, count) = (self.hosts[at].id, self.gateways[at].unanswered());
+            let (node, count) = (self.hosts[at].id, unanswered(&self.gateways[at]));
             let found = format!("node {node} leaves {count} requests without an answer, though nothing is in its way");
             self.violation.get_or_insert_with(|| Violation::new(Property::Liveness, found));
         }

@@ -203,11 +203,12 @@ impl<S: Subject> Lane<S> {
         matches!(self.state, State::Asking(_))
     }
 
-    /// The operation in flight: its number and the time of its invocation.
+    /// The operation that is in flight or waits for a session: its number and the time of its invocation.
     pub(super) fn unanswered(&self) -> Option<(u64, u64)> {
         match &self.state {
             State::Asking(asking) => Some((self.cursor as u64, asking.invoked_at_ns)),
-            State::Thinking | State::Registering(_) | State::Finished => None,
+            State::Registering(_) => Some((self.cursor as u64, self.due_ns)),
+            State::Thinking | State::Finished => None,
         }
     }
 

@@ -65,38 +65,35 @@ impl Holds {
     }
 
     pub(super) fn begin(&mut self, i: u32, hit: &Hit) {
-        each(hit, &mut |of| {
-            self.0.entry(of).or_default().insert(i);
-        });
+        each(hit, &mut |of| self.add(i, of));
+    }
+
+    pub(super) fn add(&mut self, i: u32, of: Of) {
+        self.0.entry(of).or_default().insert(i);
     }
 
     pub(super) fn end(&mut self, i: u32, hit: &Hit) {
-        each(hit, &mut |of| {
-            if let Some(held) = self.0.get_mut(&of) {
-                held.remove(&i);
-                if held.is_empty() {
-                    self.0.remove(&of);
-                }
-            }
-        });
+        each(hit, &mut |of| self.remove(i, of));
+        if let Hit::Storage(nodes) = hit {
+            nodes.iter().for_each(|node| self.remove(i, Of::Promises(*node)));
+        }
+    }
+
+    fn remove(&mut self, i: u32, of: Of) {
+        if self.0.get_mut(&of).is_some_and(|held| held.remove(&i) && held.is_empty()) {
+            self.0.remove(&of);
+        }
     }
 }
 
 /// Calls `change` for every property that a fault changes.
 fn each(hit: &Hit, change: &mut impl FnMut(Of)) {
     match hit {
-        Hit::Down(nodes) | Hit::Paused(nodes) | Hit::Slowed { nodes, .. } => {
+        Hit::Down(nodes) | Hit::Paused(nodes) | Hit::Suspended(nodes) | Hit::Slowed { nodes, .. } | Hit::Storage(nodes) => {
             nodes.iter().for_each(|node| change(Of::Health(*node)));
         }
-        Hit::Suspended(nodes) => nodes.iter().flat_map(|node| [Of::Health(*node), Of::ClockRate(*node)]).for_each(change),
         Hit::Syncs(nodes, _) => nodes.iter().flat_map(|node| [Of::Health(*node), Of::Fsync(*node)]).for_each(change),
         Hit::Stalled(nodes) => nodes.iter().flat_map(|node| [Of::Health(*node), Of::Stall(*node)]).for_each(change),
-        Hit::Storage { nodes, damages } => nodes.iter().for_each(|node| {
-            change(Of::Health(*node));
-            if *damages {
-                change(Of::Promises(*node));
-            }
-        }),
         Hit::ClockRate(nodes, _) => nodes.iter().for_each(|node| change(Of::ClockRate(*node))),
         Hit::Links(links) | Hit::Flapping { links, .. } => {
             links.iter().for_each(|&(from, to)| change(Of::contact(from, to)));

@@ -41,7 +41,8 @@ pub struct Faults {
     active: BTreeMap<u32, Active>,
     holds: Holds,
     down: BTreeMap<u64, u32>,
-    paused: BTreeMap<u64, u32>,
+    /// The faults that pause the present process of each node.
+    paused: BTreeMap<u64, BTreeSet<u32>>,
     took_effect: BTreeMap<&'static str, u64>,
     /// Capabilities that the arena lacks.
     cannot: &'static [Capability],
@@ -101,11 +102,8 @@ enum Hit {
     Syncs(Vec<u64>, Range<Nanos>),
     /// No disk operation completes.
     Stalled(Vec<u64>),
-    /// Another disk fault, which may damage promised data.
-    Storage {
-        nodes: Vec<u64>,
-        damages: bool,
-    },
+    /// Another disk fault.
+    Storage(Vec<u64>),
     ClockRate(Vec<u64>, u32),
     Nothing,
 }
@@ -230,7 +228,10 @@ impl Faults {
     /// Handles an alarm.
     pub fn on_alarm(&mut self, now_ns: u64, what: AlarmKind, cluster: &Cluster, outputs: &mut Outputs) {
         match what {
-            AlarmKind::Begin(i) => self.begin(now_ns, i, cluster, outputs),
+            AlarmKind::Begin(i) => {
+                let first = self.waiting.first_at_time_of(&self.plan, i);
+                self.begin(now_ns, first, cluster, outputs);
+            }
             AlarmKind::End(i) => self.end(i, outputs),
             AlarmKind::Flap(i) => self.flap(now_ns, i, outputs),
         }
@@ -267,6 +268,19 @@ impl Faults {
     #[must_use]
     pub fn may_damage(&self, node: u64) -> bool {
         self.holds.any(Of::Promises(node))
+    }
+
+    /// Notes that the atlas lets a fault damage a node's disk until that fault ends.
+    pub(super) fn lets_damage(&mut self, i: u32, node: u64) {
+        self.holds.add(i, Of::Promises(node));
+    }
+
+    /// The links that a fault in force cuts.
+    pub(super) fn cut_by(&self, i: u32) -> &[(u64, u64)] {
+        match self.active.get(&i).map(|active| &active.hit) {
+            Some(Hit::Links(links) | Hit::Flapping { links, .. }) => links,
+            _ => &[],
+        }
     }
 
     /// True if no fault in force stops a node or disturbs its disk.
@@ -337,17 +351,17 @@ impl Faults {
             What::PowerLoss(who) => self.take_down(hit(who), Action::PowerLoss, outputs),
             What::Pause(who) => {
                 let nodes = hit(who);
-                self.pause(&nodes, outputs);
+                self.pause(i, &nodes, outputs);
                 (Hit::Paused(nodes.clone()), nodes)
             }
             What::Suspend(who) => {
                 let nodes = hit(who);
-                self.pause(&nodes, outputs);
+                self.pause(i, &nodes, outputs);
                 (Hit::Suspended(nodes.clone()), nodes)
             }
             What::Slow { who, stops, runs } => {
                 let nodes = hit(who);
-                self.pause(&nodes, outputs);
+                self.pause(i, &nodes, outputs);
                 (Hit::Slowed { nodes: nodes.clone(), spans: Spans { down: *stops, up: *runs }, stopped: true }, nodes)
             }
             What::Cut(cut) => {
@@ -416,8 +430,7 @@ impl Faults {
             }
             What::Misdirect { who, reads, writes } => {
                 let disk = DiskFault::Misdirect { reads: reads.low, writes: writes.low, outside_atlas };
-                let (_, nodes) = inflict((i, fault), hit(who), disk, outputs);
-                (Hit::Storage { nodes: nodes.clone(), damages: writes.high > 0 }, nodes)
+                inflict((i, fault), hit(who), disk, outputs)
             }
             What::WipeDisk(who) | What::Renew(who) => {
                 let nodes = hit(who);
@@ -454,13 +467,13 @@ impl Faults {
         self.holds.end(i, &hit);
         match &hit {
             Hit::Down(nodes) => self.let_start(nodes, outputs),
-            Hit::Paused(nodes) | Hit::Slowed { nodes, stopped: true, .. } => self.resume(nodes, outputs),
+            Hit::Paused(nodes) | Hit::Slowed { nodes, stopped: true, .. } => self.resume(i, nodes, outputs),
             Hit::Suspended(nodes) => {
                 self.recompute(&hit, outputs);
-                self.resume(nodes, outputs);
+                self.resume(i, nodes, outputs);
             }
             Hit::Links(links) | Hit::Flapping { links, cut: true, .. } => mend(links, outputs),
-            Hit::Storage { nodes, .. } => {
+            Hit::Storage(nodes) => {
                 outputs.actions.extend(nodes.iter().map(|node| Action::Relieve { node: *node, fault: i }));
             }
             Hit::Weather(..)
@@ -483,9 +496,9 @@ impl Faults {
         let turn_ns = stream.between(lasts.low.0, lasts.high.0);
         let (nodes, stops) = (nodes.clone(), *stopped);
         if stops {
-            self.pause(&nodes, outputs);
+            self.pause(i, &nodes, outputs);
         } else {
-            self.resume(&nodes, outputs);
+            self.resume(i, &nodes, outputs);
         }
         outputs.alarms.push(Alarm { at_ns: now_ns.saturating_add(turn_ns.max(1)), what: AlarmKind::Flap(i) });
     }
@@ -538,7 +551,7 @@ impl Faults {
             | Hit::Slowed { .. }
             | Hit::Links(_)
             | Hit::Flapping { .. }
-            | Hit::Storage { .. }
+            | Hit::Storage(_)
             | Hit::Nothing => {}
         }
     }
@@ -578,15 +591,10 @@ impl Faults {
     #[must_use]
     pub fn rate_ppm(&self, node: u64) -> u32 {
         match self.last(Of::ClockRate(node)) {
+            _ if self.is_suspended(node) => 0,
             Some(Hit::ClockRate(_, rate_ppm)) => *rate_ppm,
-            Some(Hit::Suspended(_)) => 0,
-            _ => self.own_rate_ppm(node),
+            _ => self.calm.rates_ppm.get(&node).copied().unwrap_or(1_000_000),
         }
-    }
-
-    /// The rate of a node's clock without any fault.
-    fn own_rate_ppm(&self, node: u64) -> u32 {
-        self.calm.rates_ppm.get(&node).copied().unwrap_or(1_000_000)
     }
 }
 
@@ -594,7 +602,7 @@ impl Faults {
 fn inflict((i, fault): (u32, &Fault), nodes: Vec<u64>, what: DiskFault, outputs: &mut Outputs) -> (Hit, Vec<u64>) {
     let outside_atlas = fault.outside_atlas;
     outputs.actions.extend(nodes.iter().map(|node| Action::Inflict { node: *node, fault: i, what, outside_atlas }));
-    (Hit::Storage { nodes: nodes.clone(), damages: false }, nodes)
+    (Hit::Storage(nodes.clone()), nodes)
 }
 
 /// Outputs the cuts of links. If there is no link to cut, no node is hit.

@@ -1,12 +1,11 @@
 //! Faults that stop processes: those that end and start again, are paused, or run in bursts.
 //!
-//! A process may be held by several faults at once. It goes on when the last one has ended.
+//! A process may be held by several faults at once. It goes on when the last one has ended. A pause ends with its process, too.
 //! Not here: which nodes are hit (`targets`).
 
 use std::collections::BTreeMap;
 
 use super::actions::{Action, Outputs};
-use super::holds::Of;
 use super::{Faults, Hit};
 
 impl Faults {
@@ -21,33 +20,37 @@ impl Faults {
 
     /// Starts the processes that no other fault holds down.
     pub(super) fn let_start(&mut self, nodes: &[u64], outputs: &mut Outputs) {
-        for &node in nodes {
-            if !release(&mut self.down, node) {
-                continue;
-            }
-            if matches!(self.last(Of::ClockRate(node)), Some(Hit::Suspended(_))) {
-                // A machine that boots is not suspended any more.
-                outputs.actions.push(Action::ClockRate { node, rate_ppm: self.own_rate_ppm(node) });
-            }
-            outputs.actions.push(Action::Start(node));
-        }
+        let free = nodes.iter().filter(|node| release(&mut self.down, **node));
+        outputs.actions.extend(free.map(|node| Action::Start(*node)));
     }
 
-    /// Pauses processes.
-    pub(super) fn pause(&mut self, nodes: &[u64], outputs: &mut Outputs) {
+    /// Ends the pauses of a node that starts a new process. Returns the rate of its clock, if that stood still.
+    pub(in crate::run) fn starts(&mut self, node: u64) -> Option<u32> {
+        let was_suspended = self.is_suspended(node);
+        self.paused.remove(&node);
+        was_suspended.then(|| self.rate_ppm(node))
+    }
+
+    pub(super) fn is_suspended(&self, node: u64) -> bool {
+        let suspends = |i: &u32| self.active.get(i).is_some_and(|active| matches!(active.hit, Hit::Suspended(_)));
+        self.paused.get(&node).is_some_and(|faults| faults.iter().any(suspends))
+    }
+
+    /// Lets a fault pause processes.
+    pub(super) fn pause(&mut self, i: u32, nodes: &[u64], outputs: &mut Outputs) {
         for &node in nodes {
-            let held = self.paused.entry(node).or_default();
-            *held += 1;
-            if *held == 1 {
-                outputs.actions.push(Action::Pause(node));
-            }
+            self.paused.entry(node).or_default().insert(i);
+            outputs.actions.push(Action::Pause(node));
         }
     }
 
     /// Resumes the processes that no other fault pauses.
-    pub(super) fn resume(&mut self, nodes: &[u64], outputs: &mut Outputs) {
-        let free = nodes.iter().filter(|node| release(&mut self.paused, **node));
-        outputs.actions.extend(free.map(|node| Action::Resume(*node)));
+    pub(super) fn resume(&mut self, i: u32, nodes: &[u64], outputs: &mut Outputs) {
+        for &node in nodes {
+            if self.paused.get_mut(&node).is_some_and(|faults| faults.remove(&i) && faults.is_empty()) {
+                outputs.actions.push(Action::Resume(node));
+            }
+        }
     }
 }
 

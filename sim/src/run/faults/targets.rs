@@ -103,6 +103,18 @@ fn between(groups: &[Vec<u64>]) -> Links {
 pub(in crate::run) fn directed(from: &Target, to: &Target, cluster: &Cluster, stream: &mut Stream) -> (Links, Vec<u64>) {
     let mut senders = if *from == Target::Others { Vec::new() } else { resolve_many(from, cluster, stream) };
     let mut receivers = if *to == Target::Others { Vec::new() } else { resolve_many(to, cluster, stream) };
+    if senders.len() == 1 && senders == receivers {
+        // A node has no link to itself, so one end is drawn again.
+        let node = senders[0];
+        let mut another = |target: &Target| {
+            let fitting: Vec<u64> = cluster.ids().filter(|other| *other != node && cluster.fits(target, *other)).collect();
+            draw(&fitting, stream)
+        };
+        match another(to) {
+            Some(receiver) => receivers = vec![receiver],
+            None => senders = another(from).into_iter().collect(),
+        }
+    }
     let about = if *from == Target::Others { receivers.clone() } else { senders.clone() };
     if *from == Target::Others && !receivers.is_empty() {
         senders = others(cluster, &receivers);

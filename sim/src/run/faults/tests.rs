@@ -61,7 +61,51 @@ fn a_machine_that_boots_is_not_suspended_any_more() {
     assert_eq!(faults.rate_ppm(1), 0);
     let mut outputs = Outputs::default();
     faults.on_alarm(1_100_000_000, AlarmKind::End(1), &Cluster::new(3), &mut outputs);
-    assert_eq!(outputs.actions, [Action::ClockRate { node: 1, rate_ppm: 1_000_000 }, Action::Start(1)]);
+    assert_eq!((outputs.actions, faults.starts(1)), (vec![Action::Start(1)], Some(1_000_000)));
+    assert_eq!((faults.rate_ppm(1), faults.starts(1)), (1_000_000, None));
+}
+
+#[test]
+fn a_suspended_clock_stands_still_at_any_rate() {
+    let mut faults =
+        begun(r#"(when: At("1s"), what: Suspend(Node(1))), (when: At("1s"), what: ClockRate(who: All, rate_ppm: 900_000))"#);
+    assert_eq!((faults.rate_ppm(1), faults.starts(1)), (0, Some(900_000)));
+}
+
+#[test]
+fn a_new_process_is_paused_by_later_faults_only() {
+    let (mut faults, _) = planned(r#"(when: At("1s"), what: Pause(Node(1))), (when: At("1500ms"), what: Pause(Node(1)))"#);
+    let mut outputs = Outputs::default();
+    faults.on_alarm(1_000_000_000, AlarmKind::Begin(0), &Cluster::new(3), &mut outputs);
+    faults.starts(1);
+    for alarm in [AlarmKind::Begin(1), AlarmKind::End(1), AlarmKind::End(0)] {
+        faults.on_alarm(1_500_000_000, alarm, &Cluster::new(3), &mut outputs);
+        assert_eq!(outputs.actions.len() == 2, alarm == AlarmKind::Begin(1));
+    }
+    assert_eq!(outputs.actions, [Action::Pause(1), Action::Pause(1), Action::Resume(1)]);
+}
+
+#[test]
+fn faults_of_one_instant_begin_in_the_order_of_the_plan() {
+    let (mut faults, _) = planned(r#"(when: At("1s"), what: Kill(Node(1))), (when: At("1s"), what: Kill(Node(2)))"#);
+    let mut outputs = Outputs::default();
+    for i in [1, 0] {
+        faults.on_alarm(1_000_000_000, AlarmKind::Begin(i), &Cluster::new(3), &mut outputs);
+    }
+    assert_eq!(outputs.actions, [Action::Kill(1), Action::Kill(2)]);
+}
+
+#[test]
+fn the_drawn_end_of_a_link_is_never_its_other_end() {
+    let mut cluster = Cluster::new(3);
+    (1..=3).for_each(|node| cluster.set_up(node, true));
+    for key in 0..30 {
+        let stream = &mut Entropy::new(7).stream(Owner::Target, key);
+        for (from, to) in [(Target::Node(1), Target::Any), (Target::Any, Target::Node(1)), (Target::Any, Target::Any)] {
+            assert_eq!(directed(&from, &to, &cluster, stream).0.len(), 1);
+        }
+        assert_eq!(directed(&Target::Node(1), &Target::Node(1), &cluster, stream).0, []);
+    }
 }
 
 #[test]

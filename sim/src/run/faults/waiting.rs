@@ -15,6 +15,8 @@ pub(super) struct Waiting {
     events: BTreeMap<Event, Vec<Counter>>,
     /// Pairs of an operation's number and a fault.
     disk_ops: BTreeSet<(u64, u32)>,
+    /// Faults with a fixed time, by that time and their place in the plan.
+    times: BTreeSet<(u64, u32)>,
 }
 
 /// Counts one kind of event at the nodes that match a target.
@@ -34,7 +36,7 @@ impl Waiting {
         let mut waiting = Self::default();
         for (fault, i) in plan.iter().zip(0..) {
             match &fault.when {
-                When::At(_) => {}
+                When::At(at) => _ = waiting.times.insert((at.0, i)),
                 When::On { event, who, nth, after, plus: _ } => waiting.counter(*event, who).later.push((after.0, *nth, i)),
                 When::DiskOp { nth, .. } => {
                     waiting.disk_ops.insert((*nth, i));
@@ -48,6 +50,14 @@ impl Waiting {
     }
 
     /// The counter of an event and a target. A linear search is enough, because there are few different targets.
+    /// The fault that begins at the alarm of this one. Alarms of one instant ring in a drawn order, and faults of one instant
+    /// begin in the order of the plan.
+    pub(super) fn first_at_time_of(&mut self, plan: &[Fault], i: u32) -> u32 {
+        let Some(When::At(at)) = plan.get(i as usize).map(|fault| &fault.when) else { return i };
+        let first = self.times.range((at.0, 0)..=(at.0, u32::MAX)).next().copied();
+        first.filter(|first| self.times.remove(first)).map_or(i, |(_, first)| first)
+    }
+
     fn counter(&mut self, event: Event, who: &Target) -> &mut Counter {
         let counters = self.events.entry(event).or_default();
         let at = counters.iter().position(|counter| counter.who == *who).unwrap_or(counters.len());

@@ -123,7 +123,9 @@ impl Judge {
             self.operators.asked(at_ns, node, request);
         }
         match request {
-            Request::Command { .. } => self.commands.took(at_ns, (node, client, handle)),
+            Request::Command { session, sequence, .. } => {
+                self.commands.took(at_ns, (node, client, handle), (*session, *sequence))
+            }
             Request::Query { .. } => {
                 self.reads.took(node, client, handle, self.checker.last_committed());
                 self.reads.needs_round(node, client, handle, self.quorums.round(node));
@@ -153,8 +155,10 @@ impl Judge {
             _ => None,
         };
         self.found(unordered);
-        if matches!(reply, Reply::SessionExpired) {
-            self.sessions.ended();
+        match reply {
+            Reply::SessionExpired => self.sessions.ended(),
+            Reply::Registered { session } => self.sessions.registered(session.0),
+            _ => {}
         }
         let refused = self.commands.answered(at.0, (node, request.0, request.1), reply);
         self.found(refused);

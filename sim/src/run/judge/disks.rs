@@ -18,6 +18,8 @@ pub(in crate::run) struct Disks {
     /// The number of faults that the atlas forbade, by kind.
     suppressed: BTreeMap<&'static str, u64>,
     power_losses: u64,
+    /// The operations that lasting faults have hit, by node and kind of fault.
+    effects: BTreeMap<(u64, &'static str), u64>,
     /// True if any disk has ever lacked promised data, or done something other than it was told.
     has_spoilt: bool,
 }
@@ -49,6 +51,7 @@ impl Disks {
             nodes: (0..nodes).map(|_| Notes::default()).collect(),
             suppressed: BTreeMap::new(),
             power_losses: 0,
+            effects: BTreeMap::new(),
             has_spoilt: false,
         }
     }
@@ -102,6 +105,9 @@ impl Disks {
     pub fn touched(&mut self, node: u64, touch: DiskAnomaly, leads: bool, marks: &mut Marks) {
         let is_wrong = !matches!(touch, DiskAnomaly::OutOfOrder | DiskAnomaly::Spared);
         self.has_spoilt |= is_wrong;
+        if let Some(kind) = cause(touch) {
+            *self.effects.entry((node, kind)).or_default() += 1;
+        }
         let Some(notes) = self.of(node) else { return };
         notes.led |= leads;
         notes.has_failed |= is_wrong;
@@ -123,6 +129,11 @@ impl Disks {
             DiskAnomaly::Spared => self.suppress("misdirect", 1, marks),
             DiskAnomaly::OutOfOrder => {}
         }
+    }
+
+    /// The operations of a node that faults of this kind have hit. `None` for a fault that happens only once.
+    pub fn effects(&self, node: u64, fault: &DiskFault) -> Option<u64> {
+        fault.lasts().then(|| self.effects.get(&(node, kind(fault))).copied().unwrap_or(0))
     }
 
     pub fn faulted(&mut self, node: u64, fault: &DiskFault, dealt: FaultOutcome, disk: &Disk, marks: &mut Marks) {
@@ -201,6 +212,18 @@ impl Disks {
         marks.hit_if(notes.broken && notes.wrote_astray, Mark::MisdirectedWriteReported);
         marks.hit_if(disk.is_wiped(), Mark::WipedNodeStayedOut);
         self.gave_up(node, at_ns, reason)
+    }
+}
+
+/// The kind of fault that causes an anomaly.
+const fn cause(touch: DiskAnomaly) -> Option<&'static str> {
+    match touch {
+        DiskAnomaly::Failed(_) => Some("disk_errors"),
+        DiskAnomaly::NoRoom => Some("full_disk"),
+        DiskAnomaly::Lied => Some("lying_fsync"),
+        DiskAnomaly::ReadAstray | DiskAnomaly::WroteAstray => Some("misdirect"),
+        DiskAnomaly::OutOfOrder => Some("reorder_disk"),
+        DiskAnomaly::Spared => None,
     }
 }
 

@@ -15,6 +15,7 @@ pub(in crate::run) mod marks;
 pub(in crate::run) mod obligations;
 mod operators;
 mod orders;
+mod own_terms;
 mod pipelines;
 mod quorums;
 mod reads;
@@ -60,6 +61,7 @@ use crate::run::judge::marks::{End, Marks};
 use crate::run::judge::obligations::Obligations;
 use crate::run::judge::operators::Operators;
 use crate::run::judge::orders::Orders;
+use crate::run::judge::own_terms::OwnTerms;
 use crate::run::judge::pipelines::Pipelines;
 use crate::run::judge::quorums::Quorums;
 use crate::run::judge::reads::Reads;
@@ -116,6 +118,7 @@ pub struct Judge {
     taken: Option<Taken>,
     operators: Operators,
     orders: Orders,
+    own_terms: OwnTerms,
     pipelines: Pipelines,
     reads: Reads,
     commands: Commands,
@@ -163,6 +166,7 @@ impl Judge {
             taken: None,
             operators: Operators::new(plan),
             orders: Orders::default(),
+            own_terms: OwnTerms::new(plan.nodes),
             pipelines: Pipelines::new(plan),
             reads: Reads::default(),
             commands: Commands::default(),
@@ -233,9 +237,14 @@ impl Judge {
         }
     }
 
-    /// The highest acknowledgement that the leader of a term has taken from a follower.
-    pub(in crate::run) fn acknowledged(&self, leader: u64, follower: u64, term: u64) -> u64 {
+    /// The last incarnation of a follower that the leader of a term has heard, and its highest acknowledgement.
+    pub(in crate::run) fn acknowledged(&self, leader: u64, follower: u64, term: u64) -> (Incarnation, u64) {
         self.pipelines.acknowledged(leader, follower, term)
+    }
+
+    /// The most sessions that can have been opened so far.
+    pub(in crate::run) const fn registrations_max(&self) -> u64 {
+        self.sessions.registrations_max()
     }
 
     /// Forgets the times of a node that was paused, or whose clock has jumped.
@@ -341,7 +350,7 @@ impl Judge {
         if let Body::Snapshot { part } = &message.body
             && !self.has_regrouped
         {
-            let needless = self.shipments.sent(&message.envelope, part, self.pipelines.acknowledged(node, to, term));
+            let needless = self.shipments.sent(&message.envelope, part, self.pipelines.acknowledged(node, to, term).1);
             self.found(needless);
         }
         if matches!(message.body, Body::SnapshotAck { damaged: true, .. }) && !self.disks.may_have_spoilt_data() {

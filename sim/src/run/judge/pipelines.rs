@@ -8,6 +8,7 @@ use std::collections::VecDeque;
 
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::message::{Body, Message};
+use squall_raft::types::Incarnation;
 
 use crate::plan::Plan;
 
@@ -25,8 +26,8 @@ struct Pipeline {
     /// The leader's term, the follower's incarnation and the number of the replication session.
     session: (u64, u32, u32),
     streams: bool,
-    /// The latest term with an acknowledgement, and the highest index in it.
-    acknowledged: (u64, u64),
+    /// The latest term with an acknowledgement, the follower's last incarnation in it, and the highest index of that one.
+    acknowledged: (u64, Incarnation, u64),
     /// The last index and the payload bytes of each append, oldest first.
     under_way: VecDeque<(u64, u64)>,
 }
@@ -72,10 +73,11 @@ impl Pipelines {
         })
     }
 
-    /// The highest acknowledgement that the leader of a term has taken from a follower.
-    pub fn acknowledged(&self, leader: u64, follower: u64, term: u64) -> u64 {
+    /// The last incarnation of a follower that the leader of a term has heard, and its highest acknowledgement.
+    pub fn acknowledged(&self, leader: u64, follower: u64, term: u64) -> (Incarnation, u64) {
         let pipeline = self.all.get(super::position(leader)).and_then(|row| row.get(super::position(follower)));
-        pipeline.map(|pipeline| pipeline.acknowledged).filter(|(of, _)| *of == term).map_or(0, |(_, index)| index)
+        let acknowledged = pipeline.map(|pipeline| pipeline.acknowledged).filter(|(of, ..)| *of == term);
+        acknowledged.map(|(_, incarnation, index)| (incarnation, index)).unwrap_or_default()
     }
 
     /// Notes an answer that a leader takes.
@@ -84,7 +86,7 @@ impl Pipelines {
         let (Body::Appended { matched } | Body::HeartbeatAck { matched, .. }) = message.body else { return };
         let (term, session) = (message.envelope.term.0, message.envelope.session);
         let Some(pipeline) = self.between(node, from) else { return };
-        pipeline.acknowledged = pipeline.acknowledged.max((term, matched.0));
+        pipeline.acknowledged = pipeline.acknowledged.max((term, message.envelope.from.incarnation, matched.0));
         if pipeline.session.0 != term {
             return;
         }

@@ -76,6 +76,7 @@ impl Judge {
                 self.checked(|judge| {
                     judge.marks.appended(node, id.term.0, hash);
                     judge.obligations.appended(node, at_ns);
+                    judge.own_terms.appended(node, id);
                     if judge.operators.is_handing_over(at_ns, node) {
                         judge.appended_in_handover(node);
                     }
@@ -94,7 +95,12 @@ impl Judge {
                 self.happened(Event::Truncate, node);
             }
             Observation::Committed { term, index } => {
-                self.checked(|judge| judge.see(at_ns, number, &Seen::Commit { node, term: term.0, index: index.0 }));
+                self.checked(|judge| {
+                    judge.see(at_ns, number, &Seen::Commit { node, term: term.0, index: index.0 });
+                    if judge.cluster.get(node).is_some_and(|view| view.role == RoleKind::Leader) {
+                        judge.found(judge.own_terms.committed(node, term, index));
+                    }
+                });
                 self.happened(Event::Commit, node);
             }
             Observation::Applied { index, digest, command } => {
@@ -102,7 +108,8 @@ impl Judge {
                     self.applied_last = Some((at_ns, node, index.0));
                     self.checked(|judge| {
                         let outlived = judge.sessions.applied(index.0, command.map(|(session, _)| session.0));
-                        judge.found(outlived);
+                        let refused = command.and_then(|(session, sequence)| judge.commands.applied(node, (session, sequence)));
+                        judge.found(outlived.or(refused));
                     });
                 }
                 self.checked(|judge| judge.see(at_ns, number, &Seen::Apply { node, index: index.0, digest }));

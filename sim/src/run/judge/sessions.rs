@@ -20,6 +20,8 @@ struct Used {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Sessions {
     index: u64,
+    /// The commands that took effect.
+    commands: u64,
     used: BTreeMap<u64, Used>,
     /// The session of the last command without an effect. The answer to that command comes next.
     skipped: u64,
@@ -35,6 +37,7 @@ impl Sessions {
             self.used.clear();
         }
         let (session, (ended_at, ended)) = (session?, self.ended);
+        self.commands += 1;
         let named = self.used.insert(session, Used { applied: index, named: index })?.named;
         (named < ended_at).then(|| {
             let found = format!(
@@ -43,6 +46,16 @@ impl Sessions {
             );
             Violation::new(Property::ExactlyOnce, found)
         })
+    }
+
+    /// Notes the answer that a session is open. Its number is the index of its entry.
+    pub fn registered(&mut self, session: u64) {
+        self.used.entry(session).or_insert(Used { applied: session, named: session });
+    }
+
+    /// The entries that may have opened a session.
+    pub const fn registrations_max(&self) -> u64 {
+        self.index - self.commands
     }
 
     /// Notes a command without an effect: a repetition, or one whose session has ended.
@@ -64,6 +77,19 @@ impl Sessions {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_new_session_is_the_last_one_to_end() {
+        let mut sessions = Sessions::default();
+        for (index, session) in [(1, None), (2, Some(1)), (3, None), (4, None)] {
+            assert_eq!(sessions.applied(index, session), None);
+        }
+        sessions.registered(3);
+        sessions.skipped(4, 3);
+        sessions.ended();
+        assert_eq!(sessions.registrations_max(), 3);
+        assert!(sessions.applied(5, Some(1)).is_some());
+    }
 
     #[test]
     fn no_session_outlives_one_that_was_used_later() {

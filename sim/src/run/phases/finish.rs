@@ -8,10 +8,10 @@ use squall_checkers::history::History;
 use squall_checkers::linearizability::{self, Limits, Verdict as Linearizability};
 use squall_checkers::liveness::{EndOfRun, Replica};
 use squall_checkers::model::Model;
-use squall_checkers::violation::{Need, Property, Violation};
+use squall_checkers::violation::{Need, Property, Verdict, Violation};
 use squall_raft::applier::StateMachine;
 use squall_raft::node::{Node, duration_ns};
-use squall_raft::types::NodeId;
+use squall_raft::types::{LogIndex, NodeId};
 
 use crate::arena::{Arena, Traffic};
 use crate::run::clients::subject::Subject;
@@ -97,7 +97,7 @@ fn catch_up_election_timeouts<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<
         return 0;
     }
     let round_trip_ns = run.plan.network.latency.high.0.saturating_mul(2).saturating_add(run.plan.disk.fsync.high.0);
-    run.commit_index().saturating_mul(round_trip_ns).div_ceil(run.plan.engine.election_timeout.high.0)
+    run.backlog.saturating_mul(round_trip_ns).div_ceil(run.plan.engine.election_timeout.high.0)
 }
 
 /// The election timeouts that two nodes need, one after the other, to apply the whole log again. A restarted node does so.
@@ -106,7 +106,7 @@ fn replay_election_timeouts<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S,
     if high == Nanos(0) {
         return 0;
     }
-    let replay_ns: u64 = (1..=run.commit_index()).map(|index| duration_ns((low.0, high.0), run.plan.seed, index)).sum();
+    let replay_ns: u64 = (1..=run.backlog).map(|index| duration_ns((low.0, high.0), run.plan.seed, index)).sum();
     replay_ns.saturating_mul(2).div_ceil(run.plan.engine.election_timeout.high.0)
 }
 
@@ -126,6 +126,15 @@ fn equal_ones<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>) -> Vec<No
         takes_part && members.contains(*node) && !run.faults.any_in_force()
     };
     run.arena.node_ids().filter(|node| is_reached(node) && run.is_well(*node) || must_mend(node)).collect()
+}
+
+/// A node that must be up to date, and whose log still lacks a payload. Its indexes and its state do not show that.
+pub(in crate::run) fn unmended<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>) -> Verdict {
+    let lost = |process: &Node<S::Machine>| process.core()?.log().lost_behind(LogIndex(0));
+    let found = equal_ones(run).into_iter().find_map(|node| Some((node, run.arena.with_process(node, lost)??)));
+    found.map_or(Ok(()), |(node, id)| {
+        Err(Violation::new(Property::Liveness, format!("node {node} has not repaired its damaged entry {id} after the healing")))
+    })
 }
 
 /// A term and the leader that a quorum of its voters follows in it.

@@ -8,6 +8,7 @@
 //! * equal replicas at the leader and at the members of the core that it is linked with. If the leader is in the core,
 //!   that is the whole core. Raft allows a leader outside the core with a quorum of its own, which starves the members
 //!   of the core that it cannot reach. Raft allows no stall;
+//! * no damaged entry in the logs of these replicas;
 //! * if faults remain: the same leader for some time. A cluster that elects for ever also has moments in which all is well.
 //!
 //! The time limit is [`settle_election_timeouts`](Plan::settle_election_timeouts). Its unit is the largest election timeout T on
@@ -63,6 +64,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         let mut outputs = Outputs::default();
         self.faults.heal(&mut outputs);
         self.obey(outputs, observer);
+        self.settle_lurking(|_| true);
         self.start_all_whole(observer);
         // Members that have come back must get the log now. The others stay away.
         self.lost.retain(|_, renewal| matches!(renewal, Renewal::Lost(_)));
@@ -165,11 +167,16 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         };
         self.follow_tenure();
         self.tell_clients_of_leader();
+        // A cluster that commits for ever must not push its own deadline away.
+        let settle_ns = self.plan.settle_election_timeouts.saturating_mul(self.plan.engine.election_timeout.high.0);
+        if self.backlog == 0 || self.arena.now() - self.healed_at_ns <= settle_ns {
+            self.backlog = self.backlog.max(self.commit_index());
+        }
         let facts = finish::facts(self, healed_at_commit);
         if !facts.committed_since_heal {
             self.probe(observer);
         }
-        match facts.judge() {
+        match facts.judge().and_then(|()| finish::unmended(self)) {
             Ok(()) if drained => self.settled(facts.is_overdue(), observer),
             Err(violation) if facts.is_overdue() => {
                 self.ended = Some(Ending::Violated(violation.because(standing::evidence(self))));

@@ -8,7 +8,7 @@ pub mod finish;
 pub(in crate::run) mod liveness;
 mod members;
 pub(in crate::run) mod renewal;
-mod safety;
+pub(in crate::run) mod safety;
 mod silence;
 mod standing;
 pub(in crate::run) mod supervisor;

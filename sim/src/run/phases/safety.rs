@@ -19,6 +19,17 @@ use crate::run::{AlarmToken, Both, Run};
 use crate::scenario::{Cut, Family, Mark, What};
 use crate::world::{ClientId, Observer, RequestHandle};
 
+/// A disk fault in force. It takes effect only if it hits an operation.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::run) struct Lurking {
+    node: u64,
+    /// Its place in the plan.
+    fault: u32,
+    what: DiskFault,
+    /// The operations of that node which such faults had hit before.
+    before: u64,
+}
+
 /// Faults.
 impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     pub(in crate::run) fn fire_triggers(&mut self, observer: &mut dyn Observer<Node<S::Machine>>) {
@@ -51,7 +62,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             return;
         };
         // A disk fault reports its own effect when it is injected.
-        *self.tried.entry(i).or_default() |= fault.what.family() != Family::Storage;
+        if fault.what.family() != Family::Storage {
+            self.tried.insert(i, true);
+        }
         if fault.what.family() != Family::Clock {
             self.judge.marks.fault_began();
         }
@@ -59,13 +72,17 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         let marks = &mut self.judge.marks;
         let (What::Cut(cut) | What::Flap { cut, .. }) = &fault.what else { return };
         marks.hit_if(hits_leader && self.totals.writes_in_flight > 0, Mark::LeaderCutWhileClientsWrote);
+        let Some(leader) = leader else { return };
+        let links = self.faults.cut_by(i);
         match cut {
-            Cut::OneWay { .. } => marks.hit_if(hits_leader, Mark::OneWayCutOfLeader),
+            Cut::OneWay { .. } => {
+                let is_one_way = |&(from, to): &(u64, u64)| [from, to].contains(&leader) && !links.contains(&(to, from));
+                marks.hit_if(links.iter().any(is_one_way), Mark::OneWayCutOfLeader);
+            }
             Cut::Split { .. } | Cut::Groups(_) => {
-                let side = nodes.len() as u64;
-                let with_leader = if hits_leader { side } else { plan.nodes - side };
-                marks.hit_if(leader.is_some() && with_leader * 2 < plan.nodes, Mark::MinorityPartition);
-                marks.hit_if(leader.is_some() && with_leader * 2 > plan.nodes, Mark::MajorityPartition);
+                let with_leader = plan.nodes - links.iter().filter(|(from, _)| *from == leader).count() as u64;
+                marks.hit_if(with_leader * 2 < plan.nodes, Mark::MinorityPartition);
+                marks.hit_if(with_leader * 2 > plan.nodes, Mark::MajorityPartition);
             }
             Cut::Isolate(_) => {}
         }
@@ -83,8 +100,24 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         let allowed = self.allows(node, &what, outside_atlas);
         let both = &mut Both::of(&mut self.judge, observer);
         let dealt = self.arena.inflict(NodeId(node), fault, what, allowed, both);
-        let took_effect = matches!(dealt, Some(FaultOutcome::Done | FaultOutcome::Rotted { flipped: 1.., .. }));
-        *self.tried.entry(fault).or_default() |= took_effect;
+        if allowed && matches!(what, DiskFault::Misdirect { writes: 1.., .. }) {
+            self.faults.lets_damage(fault, node);
+        }
+        match (dealt, self.judge.disks.effects(node, &what)) {
+            (Some(FaultOutcome::Done), Some(before)) => self.lurking.push(Lurking { node, fault, what, before }),
+            (Some(FaultOutcome::Done | FaultOutcome::Rotted { flipped: 1.., .. }), _) => _ = self.tried.insert(fault, true),
+            (Some(FaultOutcome::Suppressed | FaultOutcome::Rotted { .. }), _) => _ = self.tried.entry(fault).or_default(),
+            (Some(FaultOutcome::Nothing) | None, _) => {}
+        }
+    }
+
+    /// Decides which of these disk faults have hit an operation.
+    pub(in crate::run) fn settle_lurking(&mut self, is_meant: impl Fn(&Lurking) -> bool) {
+        for Lurking { node, fault, what, before } in self.lurking.extract_if(.., |lurking| is_meant(lurking)) {
+            if self.judge.disks.effects(node, &what) > Some(before) {
+                self.tried.insert(fault, true);
+            }
+        }
     }
 
     fn act(&mut self, action: &Action, observer: &mut dyn Observer<Node<S::Machine>>) {
@@ -124,6 +157,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             }
             Action::Relieve { node, fault } => {
                 arena.relieve(NodeId(node), fault, both);
+                self.settle_lurking(|lurking| (lurking.node, lurking.fault) == (node, fault));
             }
             Action::DecideCrash { node, executed } => {
                 arena.decide_crash(NodeId(node), executed);

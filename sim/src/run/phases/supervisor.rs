@@ -105,7 +105,12 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         }
         self.drill(NodeId(node));
         self.open_database(NodeId(node), observer);
-        self.arena.start(NodeId(node), &mut Both::of(&mut self.judge, observer));
+        let is_up = self.judge.cluster.get(node).is_some_and(|view| view.up);
+        let both = &mut Both::of(&mut self.judge, observer);
+        if !is_up && let Some(rate_ppm) = self.faults.starts(node) {
+            self.arena.set_clock_rate(NodeId(node), rate_ppm, both);
+        }
+        self.arena.start(NodeId(node), both);
         self.arena.break_before_disk_op(NodeId(node), self.faults.next_disk_op(0));
     }
 
