@@ -28,6 +28,8 @@ pub(super) struct Maps<'m> {
     index: Option<i128>,
     /// The processes whose events had an index, if times give the order.
     processes: BTreeSet<String>,
+    /// True if one of them has not begun with the index 0.
+    share_indexes: bool,
     /// The prefix of a key: `:` in EDN.
     sigil: &'static str,
 }
@@ -40,13 +42,13 @@ enum Who<'a> {
 
 impl<'m> Maps<'m> {
     pub fn new(runs: Runs<'m>, sigil: &'static str) -> Self {
-        Self { runs, clocks: Clocks::default(), index: None, processes: BTreeSet::new(), sigil }
+        Self { runs, clocks: Clocks::default(), index: None, processes: BTreeSet::new(), share_indexes: false, sigil }
     }
 
     /// Begins another run, on an empty system.
     pub fn next_run(&mut self) -> Result<(), Misplaced> {
         self.clocks = Clocks::default();
-        self.index = None;
+        (self.index, self.share_indexes) = (None, false);
         self.processes.clear();
         self.runs.next()
     }
@@ -145,9 +147,10 @@ impl<'m> Maps<'m> {
     fn begins_again(&mut self, map: &Value) -> Result<bool, Wrong> {
         let Some(index) = self.number(map, "index")?.filter(|index| 0 <= *index) else { return Ok(false) };
         if self.runs.options.order == Order::OfTimes {
-            // Indexes may come in any order, and each client may count its own. Only a second run repeats both 0 and a process.
+            // Indexes may come in any order. If each client counts its own, the 0 of another client begins no run.
             let is_known = !self.processes.insert(self.field(map, "process")?.describe());
-            return Ok(index == 0 && self.index.replace(0).is_some() && is_known);
+            self.share_indexes |= !is_known && index > 0;
+            return Ok(index == 0 && self.index.replace(0).is_some() && (is_known || self.share_indexes));
         }
         match self.index.replace(index) {
             Some(last) if index == 0 && 0 < last => Ok(true),

@@ -32,7 +32,7 @@ pub struct Limits<'a> {
     /// ordinary history needs a few per operation, or none.
     pub configurations: u64,
     /// The maximum memory in bytes for the search of one key, beside the history itself. It is counted, not measured: the
-    /// sizes of tables, states and steps are added up every thousand configurations.
+    /// sizes of tables, states and steps are added up at least every thousand configurations.
     pub memory_bytes: u64,
     /// The limit on time; `None` if there is none.
     pub time: Option<Time<'a>>,

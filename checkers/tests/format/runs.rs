@@ -62,6 +62,7 @@ fn by_their_times_the_joined_files_of_clients_are_one_run() {
     let joined = [(0, "invoke", "write", 1, 0), (0, "ok", "write", 2, 1), (1, "invoke", "read", 3, 0), (1, "ok", "read", 4, 1)];
     let late = [(1, "invoke", "read", 2, 1), (1, "ok", "read", 3, 2), (0, "invoke", "write", 1, 0), (0, "ok", "write", 4, 3)];
     assert_eq!([runs(&joined), runs(&late), runs(&[joined, joined].concat())], [1, 1, 2]);
+    assert_eq!(runs(&[&late[..], &[(2, "invoke", "read", 1, 0)]].concat()), 2, "all clients share one count");
 }
 
 #[test]

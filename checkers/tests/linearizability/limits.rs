@@ -221,7 +221,7 @@ fn an_explanation_among_too_many_pending_operations_ends_soon() {
     let operations = (0..20_000).map(add).chain([operation(20_000, lost, Outcome::Ok(set::Output::Contains(false)))]);
     let history = History::new(operations.collect()).expect("it is well-formed");
     let Verdict::Illegal(illegal) = check(&set::Set, &history, Limits::default()) else { panic!("an element is lost") };
-    let core = explain(&set::Set, &history, &illegal, Limits::default()).core;
+    let core = explain(&set::Set, &history, &illegal, Limits { configurations: u64::MAX, ..Limits::default() }).core;
     assert!(!core.is_minimal && core.operations.contains(&unknown));
 }
 

@@ -23,12 +23,28 @@ pub(super) struct Io {
     pub(super) log: LogId,
     /// The last time at which the disk ended a write or was idle.
     pub(super) worked_at: LocalTime,
+    /// Payload bytes that a leader has admitted before a write that is not durable yet, and since then.
+    admitted: (u64, IoId, u64),
 }
 
 impl Io {
     /// The state at the start of a boot: nothing was issued, and the recovered log is durable.
     pub(super) const fn new(start: IoId, log: LogId) -> Self {
-        Self { last: start, hard: start, durable: start, marks: VecDeque::new(), log, worked_at: LocalTime(0) }
+        let admitted = (0, start, 0);
+        Self { last: start, hard: start, durable: start, marks: VecDeque::new(), log, worked_at: LocalTime(0), admitted }
+    }
+
+    /// Admits a command, unless the disk is far behind. Followers can commit without this disk, and its queue would fill the
+    /// memory. The count may include one round of writes that are durable by now, so the limit counts twice.
+    #[inline]
+    pub(super) fn admit(&mut self, bytes: u64, bytes_max: u64) -> bool {
+        let (before, write, since) = &mut self.admitted;
+        if *write <= self.durable {
+            (*before, *write, *since) = (if self.durable == self.last { 0 } else { *since }, self.last, 0);
+        }
+        let has_room = before.saturating_add(*since) <= bytes_max.saturating_mul(2);
+        *since += if has_room { bytes } else { 0 };
+        has_room
     }
 }
 

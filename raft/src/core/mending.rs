@@ -73,13 +73,16 @@ impl Core {
             self.want_snapshot(first, out);
         }
         if let Some(heartbeat) = heartbeat {
-            // This log may not know the leader's incarnation yet, and cannot grow before it is mended.
-            let asked = Envelope { session: 0, round: 0, ..heartbeat };
-            return self.answer(asked, Body::RequestEntries { first }, IoId::NOTHING, out);
+            return self.ask_sender(heartbeat, first, out);
         }
         for member in self.membership().members().into_iter().filter(|member| *member != self.config.me.node) {
             self.send(member, 0, 0, Body::RequestEntries { first }, IoId::NOTHING, out);
         }
+    }
+
+    /// Asks the sender of a message for entries. This log may not know its incarnation, and cannot grow before it is mended.
+    fn ask_sender(&self, heard: Envelope, first: LogId, out: &mut impl Output) {
+        self.answer(Envelope { session: 0, round: 0, ..heard }, Body::RequestEntries { first }, IoId::NOTHING, out);
     }
 
     /// A witness may have the only copy of its entries, until a leader says otherwise.
@@ -170,7 +173,7 @@ impl Core {
             (mending.behind, mending.in_vain) = (last.id.index, 0);
             out.push(Effect::Mend { entries: lost });
             if let Some(first) = self.log.lost_behind(last.id.index) {
-                self.send(answer.from.node, 0, 0, Body::RequestEntries { first }, IoId::NOTHING, out);
+                self.ask_sender(answer, first, out);
             }
         } else if lacks && first.index > self.commit && self.has_lost(first) && self.is_elected() {
             self.note_lacking(now, answer.from.node, first, out);

@@ -40,6 +40,8 @@ pub struct Progress {
     /// Round and `next` of the oldest heartbeat that is not answered yet. An answer to it or to a later one shows
     /// whether everything that was sent before it has arrived.
     checkpoint: Option<(u64, LogIndex)>,
+    /// The entries that it lacked at the last purge, while it [catches up](Self::catches_up).
+    lag: Option<u64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,8 +85,10 @@ struct Shipment {
     losses: u32,
     /// How often it has begun anew since then.
     restarts: u32,
-    /// The heartbeats that it has answered while parts were under way.
+    /// The heartbeats that it has answered since then, while parts were under way.
     waited: u32,
+    /// The time of the last heartbeat that counts.
+    counted_at: LocalTime,
 }
 
 impl Shipment {
@@ -104,6 +108,7 @@ impl Shipment {
             losses: 0,
             restarts: 0,
             waited: 0,
+            counted_at: LocalTime(0),
         }
     }
 
@@ -131,9 +136,9 @@ const REPAIR_LOSSES_MAX: u32 = 10;
 /// and a repair ends. Losses do not count here, because a slow disk causes them too.
 const RESTARTS_MAX: u32 = 10;
 
-/// A follower does not answer the last part, so one that cannot store a snapshot of a single part never begins anew. It counts as
-/// stuck after so many heartbeats. Larger snapshots have no such limit, because restoring them may take any time.
-const SINGLE_PART_HEARTBEATS_MAX: u32 = 2 * PATIENCE.1;
+/// The same holds after so many heartbeats without an advance, which are minutes. A follower never begins anew if its disk hangs,
+/// or if it cannot store a snapshot of a single part.
+const WAITED_MAX: u32 = 4 * PATIENCE.1;
 
 impl Progress {
     /// The progress of a follower about which nothing is known. `next` follows the end of the leader's log.
@@ -149,6 +154,7 @@ impl Progress {
             bound: [None; 2],
             mode: Mode::Probe { waiting: None },
             checkpoint: None,
+            lag: None,
         }
     }
 
@@ -185,7 +191,7 @@ impl Progress {
     pub fn feed_snapshot(&mut self, last: LogId) {
         self.probe_behind(last.index);
         self.covered = self.covered.max(last.index);
-        self.mode = Mode::Snapshot(Shipment::new(last));
+        (self.mode, self.lag) = (Mode::Snapshot(Shipment::new(last)), None);
     }
 
     /// Begins to feed a snapshot to a follower that asks for it, because it has lost its state or a payload.
@@ -210,12 +216,23 @@ impl Progress {
         true
     }
 
-    /// Returns whether the follower begins a snapshot again and again, and gets no further.
+    /// Returns whether the follower has got no further with a snapshot for long.
     #[must_use]
     pub const fn is_stuck(&self) -> bool {
-        let Mode::Snapshot(shipment) = &self.mode else { return false };
-        let is_single_part = shipment.part_bytes == shipment.file_bytes;
-        shipment.restarts >= RESTARTS_MAX || is_single_part && shipment.waited >= SINGLE_PART_HEARTBEATS_MAX
+        matches!(self.mode, Mode::Snapshot(Shipment { restarts: RESTARTS_MAX.., .. } | Shipment { waited: WAITED_MAX.., .. }))
+    }
+
+    /// Returns whether the follower has got a snapshot, and has gained on the log ever since.
+    #[must_use]
+    pub const fn catches_up(&self) -> bool {
+        self.lag.is_some()
+    }
+
+    /// Notes a purge up to `through` in a log that ends at `last`. A follower that has just got a snapshot is furthest behind. It
+    /// would need one snapshot after the other if its entries were purged, so they stay as long as its lag shrinks.
+    pub(super) fn compare_lag(&mut self, through: LogIndex, last: LogIndex) {
+        let lag = last.0.saturating_sub(self.matched.0);
+        self.lag = self.lag.filter(|before| lag < *before && self.matched < through).map(|_| lag);
     }
 
     /// Takes the next part of the snapshot that must be read, if there is one.
@@ -270,7 +287,7 @@ impl Progress {
         }
         shipment.patience = PATIENCE.0;
         if offset > shipment.furthest {
-            (shipment.furthest, shipment.losses, shipment.restarts) = (offset, 0, 0);
+            (shipment.furthest, shipment.losses, shipment.restarts, shipment.waited) = (offset, 0, 0, 0);
         }
         true
     }
@@ -326,7 +343,7 @@ impl Progress {
                 self.mode = Mode::Replicate { inflight };
             }
             Mode::Snapshot(shipment) if matched >= shipment.last.index => {
-                self.mode = Mode::Replicate { inflight: Inflight::default() }
+                (self.mode, self.lag) = (Mode::Replicate { inflight: Inflight::default() }, Some(u64::MAX));
             }
             Mode::Probe { .. } | Mode::Snapshot(_) => {}
             Mode::Replicate { inflight } => inflight.acknowledge(matched),
@@ -358,6 +375,22 @@ impl Progress {
         if self.checkpoint.is_none() {
             self.checkpoint = Some((round, self.next));
         }
+    }
+
+    /// Returns whether a heartbeat that leaves now may show a loss. For a snapshot, only one in each interval does: its patience is
+    /// counted in heartbeats, and reads cause hundreds more.
+    pub(super) const fn counts_heartbeat(&mut self, now: LocalTime, interval_ns: u64) -> bool {
+        let Mode::Snapshot(shipment) = &mut self.mode else { return true };
+        let is_due = !shipment.counted_at.is_within_ns(interval_ns, now);
+        if is_due {
+            shipment.counted_at = now;
+        }
+        is_due
+    }
+
+    /// Lets the heartbeat of a round show no loss.
+    pub(super) fn heartbeat_overtakes(&mut self, round: u64) {
+        self.checkpoint.take_if(|(since, _)| *since == round);
     }
 
     /// Notes the answer to a heartbeat. True if appends were lost and replication restarts.
@@ -428,20 +461,18 @@ mod tests {
     }
 
     #[test]
-    fn a_follower_is_stuck_if_it_never_finishes_a_single_part() {
-        for (file_bytes, is_stuck) in [(9, true), (10, false)] {
-            let (mut progress, last) = (replicating(), LogId::new(1, 30));
-            progress.feed_snapshot(last);
-            for round in 0..SINGLE_PART_HEARTBEATS_MAX {
-                assert!(!progress.is_stuck());
-                if let Some((last, offset)) = progress.take_wanted_part() {
-                    assert!(progress.part_leaves(&SnapshotPart { last, offset, file_bytes, bytes: vec![0; 9].into() }));
-                }
-                progress.heartbeat_sent(round.into());
-                progress.heartbeat_answered(round.into(), LogIndex(0));
+    fn a_follower_is_stuck_if_it_answers_only_heartbeats_for_long() {
+        let (mut progress, last) = (replicating(), LogId::new(1, 30));
+        progress.feed_snapshot(last);
+        for round in 0..WAITED_MAX {
+            assert!(!progress.is_stuck());
+            if let Some((last, offset)) = progress.take_wanted_part() {
+                assert!(progress.part_leaves(&SnapshotPart { last, offset, file_bytes: 20, bytes: vec![0; 9].into() }));
             }
-            assert_eq!(progress.is_stuck(), is_stuck);
+            progress.heartbeat_sent(round.into());
+            progress.heartbeat_answered(round.into(), LogIndex(0));
         }
+        assert!(progress.is_stuck() && progress.part_arrived(9) && !progress.is_stuck());
     }
 
     /// The follower's disk may have room for entries, and none for a snapshot.

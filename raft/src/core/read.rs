@@ -71,7 +71,9 @@ impl Core {
         leader.lease.asked(round, now);
         let mut targets = std::mem::take(&mut leader.followers);
         for (node, progress) in &mut targets {
-            progress.heartbeat_sent(round);
+            if progress.counts_heartbeat(now, self.config.timing.heartbeat_interval_ns) {
+                progress.heartbeat_sent(round);
+            }
             let commit = self.commit.min(progress.matched);
             #[cfg(feature = "mutants")]
             let commit = if matches!(self.config.bug, Some(crate::mutants::Mutant::L02 | crate::mutants::Mutant::L15)) {
@@ -87,6 +89,15 @@ impl Core {
         // Not only when a heartbeat is due: steady reads postpone it.
         self.go_on_with_handover(now, out);
         self.confirm_rounds(now, out);
+    }
+
+    /// Notes that the heartbeat of a round leaves before earlier messages, so that its answer says nothing about them.
+    pub(crate) fn heartbeat_overtakes(&mut self, to: NodeId, round: u64) {
+        if let Role::Leader(leader) = &mut self.role
+            && let Some(progress) = leader.progress_mut(to)
+        {
+            progress.heartbeat_overtakes(round);
+        }
     }
 
     /// Notes that a follower answered a round.

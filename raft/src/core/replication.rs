@@ -124,7 +124,8 @@ impl Core {
             return Err(RequestError::Busy);
         }
         let uncommitted_bytes = leader.uncommitted_bytes.saturating_add(bytes);
-        if uncommitted_bytes.saturating_add(self.unapplied_bytes) > limits.uncommitted_bytes_max {
+        let is_full = uncommitted_bytes.saturating_add(self.unapplied_bytes) > limits.uncommitted_bytes_max;
+        if is_full || !self.io.admit(bytes, limits.uncommitted_bytes_max) {
             self.note_bound(Limit::UncommittedBytes, out);
             return Err(RequestError::Busy);
         }

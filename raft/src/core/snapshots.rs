@@ -22,6 +22,7 @@
 //! snapshot counts: all promises of the node wait for the writes before them.
 //! Not here: files and state machines ([`crate::node`]).
 
+use super::progress::Progress;
 use super::replication::refuse;
 use super::role::Role;
 use super::{Core, Effect, Output};
@@ -82,7 +83,11 @@ impl Core {
         match input {
             SnapshotInput::Kept { last, purge_to } => {
                 self.snapshot = self.snapshot.max(last);
-                let through = purge_to.min(last.index).min(self.io.log.index).min(self.needed_behind(now));
+                let through = purge_to.min(last.index).min(self.io.log.index);
+                if let Role::Leader(leader) = &mut self.role {
+                    leader.followers.iter_mut().for_each(|(_, progress)| progress.compare_lag(through, self.log.last().index));
+                }
+                let through = through.min(self.needed_behind(now));
                 if let Some(through) = self.log.id_at(through).filter(|_| through > self.log.head().index) {
                     self.purge(through, out);
                 }
@@ -143,14 +148,17 @@ impl Core {
         followers.filter_map(|(to, progress)| progress.shipment().map(|(last, bytes)| (*to, last, bytes)))
     }
 
-    /// An index behind which the log is still needed: followers that receive a snapshot go on there. Those that are not heard
+    /// An index behind which the log is still needed: followers that receive a snapshot, or have just got one, go on there. Those that are not heard
     /// any more or cannot store it do not count, or the log would grow for ever.
     fn needed_behind(&self, now: LocalTime) -> LogIndex {
         let Role::Leader(leader) = &self.role else { return LogIndex(u64::MAX) };
         let span_ns = self.config.timing.election_timeout_max_ns;
         let heard = leader.followers.iter().filter(|(_, progress)| progress.heard_at.is_within_ns(span_ns, now));
         let going_on = heard.filter(|(_, progress)| !progress.is_stuck());
-        going_on.filter_map(|(_, progress)| progress.snapshot()).map(|last| last.index).min().unwrap_or(LogIndex(u64::MAX))
+        let behind = |progress: &Progress| {
+            progress.snapshot().map(|last| last.index).or(progress.catches_up().then_some(progress.matched))
+        };
+        going_on.filter_map(|(_, progress)| behind(progress)).min().unwrap_or(LogIndex(u64::MAX))
     }
 
     fn purge(&mut self, through: LogId, out: &mut impl Output) {

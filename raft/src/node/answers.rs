@@ -8,6 +8,8 @@ use super::request::{Refused, Reply};
 use super::{Effects, Node, Running};
 use crate::applier::{Outcome, StateMachine};
 use crate::core::role::Role;
+use crate::entry::Payload;
+use crate::log_view::View;
 use crate::observation::Observation;
 use crate::process::{Effect, RequestId};
 use crate::types::{LocalTime, LogId, LogIndex};
@@ -53,11 +55,7 @@ impl<S: StateMachine> Running<S> {
         }
     }
 
-    /// Gives up the commands that still wait when the node halts.
-    pub(super) fn give_up_commands(&mut self, out: &mut Effects<Node<S>>) {
-        while let Some(ticket) = self.waiting.take_proposal_if(|_| true) {
-            out.push(Effect::Reply { to: ticket, reply: Reply::Unknown });
-        }
+    pub(super) fn give_up_what_was_passed_on(&mut self, out: &mut Effects<Node<S>>) {
         while let Some(ticket) = self.waiting.take_forward_before(LocalTime(u64::MAX), 0) {
             out.push(Effect::Reply { to: ticket, reply: Reply::Unknown });
         }
@@ -84,18 +82,19 @@ impl<S: StateMachine> Running<S> {
         Reply::Answered { applied: applier.applied(), output: applier.machine().query(query) }
     }
 
-    /// Answers the clients of a leadership that is over. Its committed proposals get their answers when they are applied. The
-    /// outcome of the others is unknown, and its reads must go to the next leader.
+    /// Answers the clients of a leadership that is over. The outcome of its proposals is unknown, and its reads must go to the
+    /// next leader.
     pub(super) fn give_up_what_a_leadership_left(&mut self, out: &mut Effects<Node<S>>) {
         let leads = match self.core.role() {
             Role::Leader(_) => Some(self.core.hard_state().term),
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => None,
         };
-        let (core, applied) = (&self.core, self.seat.applied());
-        let will_be_applied =
-            |id: LogId| applied < id.index && id.index <= core.commit_index() && core.log().holds(id) && !core.log().is_damaged();
-        while let Some(ticket) = self.waiting.take_proposal_if(|id| Some(id.term) != leads && !will_be_applied(id)) {
-            out.push(Effect::Reply { to: ticket, reply: Reply::Unknown });
+        while let Some((id, ticket)) = self.waiting.take_proposal_not_of(leads) {
+            // A leader that removes itself steps down as soon as that is committed, and may not have applied it yet.
+            let (log, index) = (self.core.log(), id.index);
+            let is_change = log.holds(id) && matches!(log.payload(index), View::Ready(Payload::Configuration(_)));
+            let reply = if is_change && index <= self.core.commit_index() { Reply::Changed { index } } else { Reply::Unknown };
+            out.push(Effect::Reply { to: ticket, reply });
         }
         if self.core.leader().is_none() {
             self.waiting.leadership_ended();

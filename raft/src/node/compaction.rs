@@ -111,8 +111,9 @@ impl<S: StateMachine> Node<S> {
         if asked.is_some() && running.may_remove_snapshots() {
             running.remove_old_snapshots(&self.config.raft); // The core no longer offers the one before.
         }
-        // A database may have replaced the log. Followers and `squall wal revive` need a snapshot of the purged entries.
-        let is_uncovered = running.core.log().head() == header.last && running.snapshots.len_of(header.last).is_none();
+        // The state may come from a database. Followers and `squall wal revive` need a snapshot of the purged entries.
+        let is_offered = running.core.log().head().index > LogIndex(0) && running.core.snapshot() == header.last;
+        let is_uncovered = is_offered && running.snapshots.len_of(header.last).is_none();
         if running.core.log().is_damaged() || is_uncovered {
             running.snapshots.take_soon();
         }

@@ -96,6 +96,7 @@ impl<S: StateMachine> Node<S> {
                 return None;
             }
             Request::HandOver { to, within_ns } => {
+                let to = to.or_else(|| self.successor_of_this_release());
                 self.step(now, core::Input::HandOver { ticket: id, to, within_ns }, out);
                 return None;
             }

@@ -41,7 +41,7 @@ use crate::observation::Observation;
 use crate::process::{Boot, DiskError, DiskOp, DiskReply, Effect, Effects, Input, OpId, Process, RequestId};
 use crate::store::wal::Wal;
 use crate::store::{self, Options, Recovered, StoreError, StoreEvent};
-use crate::types::{IoId, LocalTime, LogId, LogIndex};
+use crate::types::{IoId, LocalTime, LogId, LogIndex, NodeId};
 
 use self::applying::{Applied, Pace, Seat};
 pub use self::applying::{Job, duration_ns};
@@ -217,6 +217,14 @@ impl<S: StateMachine> Node<S> {
         self.running().map_or(Reply::Refused(Refused::NotReady), |running| running.answer(query))
     }
 
+    /// Notes that a heartbeat leaves before earlier appends or parts of a snapshot. A driver with a queue for such messages calls
+    /// this. Otherwise the answer would show them as lost, and they would be sent again and again on a slow link.
+    pub fn heartbeat_overtakes(&mut self, to: NodeId, round: u64) {
+        if let NodePhase::Running(running) = &mut self.phase {
+            running.core.heartbeat_overtakes(to, round);
+        }
+    }
+
     /// Returns whether a disk operation reads or writes a snapshot, and need not wait for those of the log.
     #[must_use]
     pub fn is_of_snapshot(&self, op: OpId) -> bool {
@@ -260,7 +268,7 @@ impl<S: StateMachine> Node<S> {
                 // From here on it is unknown which writes are durable, so the node promises and acknowledges nothing.
                 self.step(now, core::Input::DiskFailed, out);
                 if let NodePhase::Running(running) = &mut self.phase {
-                    running.give_up_commands(out);
+                    running.give_up_what_was_passed_on(out);
                 }
                 out.push(Effect::Halt { reason: error.reason() });
                 self.phase = NodePhase::Halted(Some(Box::new(error)));

@@ -5,6 +5,7 @@
 use super::Node;
 use crate::applier::StateMachine;
 use crate::core::Core;
+use crate::core::role::Role;
 use crate::membership::Change;
 use crate::types::NodeId;
 
@@ -65,6 +66,15 @@ impl<S: StateMachine> Node<S> {
         nodes.iter().any(|node| self.core().is_none_or(|core| has(core, *node)))
     }
 
+    /// The best member to take over, while some may not know that order. `None` leaves the choice to the core.
+    pub(super) fn successor_of_this_release(&self) -> Option<NodeId> {
+        let core = self.core().filter(|_| !self.lacking.details.is_empty())?;
+        let (Role::Leader(leader), members) = (core.role(), core.membership()) else { return None };
+        let is_able = |node: NodeId| members.is_voter(node) && !members.is_witness(node) && !self.lacking.details.contains(&node);
+        let able = leader.followers.iter().filter(|(node, _)| is_able(*node));
+        able.max_by_key(|(_, progress)| (progress.matched, progress.heard_at)).map(|(node, _)| *node)
+    }
+
     /// Adapts a change to the releases of the members.
     ///
     /// # Errors
@@ -72,7 +82,9 @@ impl<S: StateMachine> Node<S> {
     pub(super) fn adapt(&self, change: Change) -> Result<Change, NodeId> {
         let Some(members) = self.core().map(Core::membership) else { return Ok(change) };
         let joins = |node: NodeId| [&change.voters, &change.witnesses, &change.learners].iter().any(|set| set.contains(&node));
-        let first = |lacking: &[NodeId]| lacking.iter().copied().find(|node| members.contains(*node) || joins(*node));
+        // A member without a vote need not understand its own removal. It may have been added by mistake.
+        let stays = |node: NodeId| members.is_voter(node) || members.contains(node) && !change.gone.contains(&node);
+        let first = |lacking: &[NodeId]| lacking.iter().copied().find(|node| stays(*node) || joins(*node));
         let has_only_roles = first(&self.lacking.details);
         let needs_details = !change.is_about_roles() || !members.has_only_roles();
         let needs_witnesses = !change.witnesses.is_empty() || members.has_witnesses();

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 
 use crate::process::RequestId;
-use crate::types::{LocalTime, LogId, LogIndex, SessionId};
+use crate::types::{LocalTime, LogId, LogIndex, SessionId, Term};
 
 /// All clients that wait for an answer.
 #[derive(Clone, Debug, Default)]
@@ -36,10 +36,9 @@ impl Waiting {
         self.proposals.pop_front_if(|(proposed, _)| *proposed == id).map(|(_, ticket)| ticket)
     }
 
-    /// Takes out a client whose proposal is given up. Those that stay must follow each other.
-    pub fn take_proposal_if(&mut self, is_given_up: impl Fn(LogId) -> bool) -> Option<RequestId> {
-        let first = self.proposals.pop_front_if(|(proposed, _)| is_given_up(*proposed));
-        first.or_else(|| self.proposals.pop_back_if(|(proposed, _)| is_given_up(*proposed))).map(|(_, ticket)| ticket)
+    /// Takes out a client whose proposal belongs to another term than the one that this node leads.
+    pub fn take_proposal_not_of(&mut self, leads: Option<Term>) -> Option<(LogId, RequestId)> {
+        self.proposals.pop_front_if(|(proposed, _)| Some(proposed.term) != leads)
     }
 
     /// Notes a client whose command may be forwarded.

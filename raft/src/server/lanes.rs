@@ -26,6 +26,8 @@ struct Queues {
     control: VecDeque<Message>,
     bulk: VecDeque<Message>,
     bulk_bytes: u64,
+    /// True if the writer may still have parts of a bulk message.
+    has_parts: bool,
     breaker: Breaker,
     /// The writer while it waits. This is not a `Notify`, because a task that wakes the writer has the lock anyway.
     writer: Option<Waker>,
@@ -44,6 +46,7 @@ impl Lanes {
             control: VecDeque::new(),
             bulk: VecDeque::new(),
             bulk_bytes: 0,
+            has_parts: false,
             breaker,
             writer: None,
             called: false,
@@ -83,6 +86,12 @@ impl Lanes {
         }
     }
 
+    /// Returns whether a control message would overtake a bulk message now.
+    pub(super) fn has_bulk(&self) -> bool {
+        let queues = lock(&self.queues);
+        queues.has_parts || !queues.bulk.is_empty()
+    }
+
     /// Queues a message, or drops it.
     pub(super) fn push(&self, message: Message, limits: &Limits, counters: &Counters) {
         let mut queues = lock(&self.queues);
@@ -110,11 +119,13 @@ impl Lanes {
     /// The next message: a control message if there is one, else a bulk message unless `control_only` is set.
     pub(super) fn next(&self, control_only: bool) -> Option<Message> {
         let queues = &mut *lock(&self.queues);
+        queues.has_parts = control_only;
         if let Some(message) = queues.control.pop_front() {
             return Some(message);
         }
         let message = if control_only { None } else { queues.bulk.pop_front() }?;
         queues.bulk_bytes -= message.payload_bytes();
+        queues.has_parts = true;
         Some(message)
     }
 

@@ -28,6 +28,7 @@ use super::tap::Tap;
 use super::waiting::{Asked, Waiting};
 use crate::applier::StateMachine;
 use crate::core::audit::ensure;
+use crate::message::Body;
 use crate::node::request::{Refused, Reply, Request};
 use crate::node::{Node, NodeConfig};
 use crate::observation::Observation;
@@ -389,6 +390,9 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             match effect {
                 Effect::Send { to, message } => {
                     if let Some(lanes) = state.lanes.get(&to) {
+                        if matches!(message.body, Body::Heartbeat { .. }) && lanes.has_bulk() {
+                            state.node.heartbeat_overtakes(to, message.envelope.round);
+                        }
                         lanes.push(message, &self.limits, &self.counters);
                     }
                 }

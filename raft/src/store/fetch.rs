@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use super::places::{Place, Places};
 use super::reader::{Frame, Reader, Record, Step};
 use crate::entry::StoredEntry;
-use crate::process::DiskOp;
+use crate::process::{DiskOp, FileName};
 use crate::types::{LogId, LogIndex};
 
 /// Upper limit of waiting requests. Further ones are dropped, and their callers ask again.
@@ -58,9 +58,9 @@ impl Fetch {
         !self.wanted.is_empty()
     }
 
-    /// Returns whether a segment is being read.
-    pub(super) const fn is_under_way(&self) -> bool {
-        self.under_way.is_some()
+    /// The segment that is being read.
+    pub(super) fn file(&self) -> Option<FileName> {
+        self.under_way.as_ref().map(|read| read.places[0].segment.file_name())
     }
 
     /// The next read, if none is under way and a request waits. `last` is the last entry that was written.
@@ -189,7 +189,7 @@ mod tests {
         }
         let read = |offset, len: usize| DiskOp::Read { file: SEGMENT.file_name(), offset, len: len as u64 };
         assert_eq!(fetch.next(&places, LogIndex(u64::MAX)), Some(read(512, both.len())));
-        assert!(fetch.is_under_way() && fetch.next(&places, LogIndex(u64::MAX)).is_none(), "one at a time");
+        assert!(fetch.file().is_some() && fetch.next(&places, LogIndex(u64::MAX)).is_none(), "one at a time");
         fetch.want(LogId::new(2, 3));
         let all = [(1, 1), (1, 2), (2, 3), (2, 4), (2, 5)].map(|(term, index)| (LogId::new(term, index), true));
         assert_eq!(ids(fetch.clone().done(&both)), all);

@@ -75,6 +75,11 @@ impl Segments {
         self.closed.iter().take_while(|closed| closed.is_purged(through)).count()
     }
 
+    /// Returns whether a file is one of these segments.
+    pub(super) fn is_purged(&self, file: &FileName, through: LogIndex) -> bool {
+        self.closed.iter().take(self.purged(through)).any(|closed| closed.file == *file)
+    }
+
     /// The number of segments that are kept because they name the newest snapshot.
     pub(super) fn publications(&self, through: LogIndex) -> usize {
         self.closed.iter().filter(|closed| closed.published >= Some(through)).count()

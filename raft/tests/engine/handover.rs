@@ -116,3 +116,12 @@ fn only_another_voter_that_answers_can_take_over() {
     group.deliver();
     assert!(!leads(&group, 0) && group.leader(1).is_some());
 }
+
+#[test]
+fn a_member_of_an_older_release_is_not_chosen() {
+    let mut group = five();
+    [3, 4, 5].into_iter().for_each(|node| group.members[0].node.meet_details(NodeId(node), false));
+    group.members[0].ask(9, Request::HandOver { to: None, within_ns: SECOND });
+    group.deliver();
+    assert!(leads(&group, 1));
+}

@@ -5,7 +5,7 @@ use squall_raft::entry::{Entry, Payload};
 use squall_raft::membership::{Change, ChangeError, Configuration, ConfigurationError};
 use squall_raft::message::Body;
 use squall_raft::node::request::{Refused, Reply, Request};
-use squall_raft::process::{Effects, Input};
+use squall_raft::process::Input;
 use squall_raft::store::configuration::encode_configuration;
 use squall_raft::types::{NodeId, SessionId};
 
@@ -120,20 +120,10 @@ fn a_distant_member_gets_its_vote_under_steady_writes() {
 }
 
 #[test]
-fn a_removed_leader_answers_when_its_state_machine_has_applied_the_change() {
+fn a_removed_leader_answers_before_its_state_machine_has_come_to_the_change() {
     let mut group = three();
-    let leader = &mut group.members[0];
-    leader.node.apply_when_asked();
-    leader.ask(9, Request::Change(Change::default().without(node(1))));
-    group.deliver();
-    let (leader, mut effects) = (&mut group.members[0], Effects::default());
-    assert!(matches!(leader.node.core().expect("it runs").role(), Role::Follower(_)));
-    while let Some(mut job) = leader.node.take_job() {
-        job.run(|| true);
-        leader.node.finish(leader.boot.now, job, &mut effects);
-    }
-    leader.carry_out_all(effects);
-    assert!(leader.events().iter().any(|event| matches!(event, Event::Replied(9, Reply::Changed { .. }))));
+    group.members[0].node.apply_when_asked();
+    assert!(matches!(change(&mut group, Change::default().without(node(1))), Reply::Changed { .. }));
 }
 
 /// Two of three members are replaced at once. They learn of it and stay quiet.
@@ -307,4 +297,14 @@ fn a_new_leader_does_not_count_on_its_dead_predecessor() {
     let other = if group.leader(99) == Some(1) { node(3) } else { node(2) };
     assert_eq!(change(&mut group, Change::default().without(other)), Reply::NotChanged(ChangeError::UnderWay));
     write(&mut group, 2, b"-two-");
+}
+
+#[test]
+fn a_learner_of_an_older_release_can_be_removed() {
+    let mut group = three();
+    group.join(3);
+    assert!(matches!(change(&mut group, Change::default().learner(node(4))), Reply::Changed { .. }));
+    group.members[0].node.meet_changes(node(4), false);
+    assert_eq!(change(&mut group, Change::default().without(node(3))), Reply::NotChanged(ChangeError::OlderRelease(node(4))));
+    assert!(matches!(change(&mut group, Change::default().without(node(4))), Reply::Changed { .. }));
 }

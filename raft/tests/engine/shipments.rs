@@ -86,6 +86,37 @@ fn a_follower_that_cannot_store_a_snapshot_does_not_keep_the_log() {
     }
 }
 
+/// Node 3 has got the first snapshot. The leader adds four entries before each of two more.
+#[test]
+fn the_log_is_kept_for_a_follower_that_gains_on_it_after_a_snapshot() {
+    for (reached, head) in [(6, 6), (3, 9)] {
+        let mut member = leader_with_snapshot();
+        hear(&mut member, 3, LACKS_FIRST);
+        hear(&mut member, 3, Body::Appended { matched: LogIndex(1) });
+        let mut heads = Vec::new();
+        for (last, matched) in [(5, 1), (9, reached)] {
+            (0..4).for_each(|id| member.ask(id, Request::Register));
+            hear(&mut member, 2, Body::Appended { matched: LogIndex(last) });
+            hear(&mut member, 3, Body::Appended { matched: LogIndex(matched) });
+            member.answers(Request::Snapshot);
+            heads.push(member.node.core().expect("it runs").log().head().index.0);
+        }
+        assert_eq!(heads, [1, head], "it has reached index {reached}");
+    }
+}
+
+#[test]
+fn rounds_of_reads_do_not_use_up_the_patience_with_a_part() {
+    let mut member = leader_with_snapshot();
+    hear(&mut member, 2, LACKS_FIRST);
+    for id in 100..200 {
+        member.query(id);
+        hear(&mut member, 2, Body::HeartbeatAck { tail: LogIndex(1), matched: LogIndex(1) });
+        hear(&mut member, 2, LACKS_FIRST);
+    }
+    assert_eq!(member.sent.iter().filter(|sent| matches!(sent.body, Body::Snapshot { .. })).count(), 1);
+}
+
 /// No honest member does that.
 #[test]
 fn a_follower_that_rejects_the_beginning_of_the_log_gets_no_snapshot() {

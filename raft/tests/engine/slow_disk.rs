@@ -2,11 +2,15 @@
 //!
 //! Not here: the election after a stall (`stories/leader-with-a-stalled-disk-gives-way.story`).
 
-use squall_raft::node::request::Request;
+use std::collections::VecDeque;
+use std::mem::take;
+
+use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::process::{DiskReply, Input, OpId};
 use squall_raft::types::{BootNumber, LogIndex, SessionId};
 
-use crate::member::{Member, Told};
+use crate::group::Group;
+use crate::member::{Event, Member, Told};
 
 /// A leader whose third entry waits for a new segment.
 fn leader() -> Member<Told> {
@@ -46,4 +50,27 @@ fn an_operation_of_an_earlier_boot_hides_no_stall() {
     assert!(!stalls(&mut member));
     member.input(Input::DiskDone { op: OpId { boot: BootNumber(1), seq: 1 }, result: Ok(DiskReply::Done) });
     assert!(stalls(&mut member));
+}
+
+/// The followers commit each command, so only the leader's own disk is behind.
+#[test]
+fn a_leader_is_busy_while_its_disk_is_far_behind() {
+    let mut group = Group::new(3);
+    let limits = &mut group.members[0].config.raft.limits;
+    (limits.command_bytes_max, limits.uncommitted_bytes_max) = (2_000, 2_000);
+    group.restart(0);
+    group.lead(0);
+    let (mut held, mut busy) = (VecDeque::new(), Vec::new());
+    for sequence in 1..=9 {
+        if sequence == 9 {
+            group.members[0].disk = take(&mut held);
+            group.deliver();
+        }
+        let leader = &mut group.members[0];
+        leader.command(sequence, SessionId(2), sequence, &[7; 1_000]);
+        busy.push(leader.events().contains(&Event::Replied(sequence, Reply::Refused(Refused::Busy))));
+        held.append(&mut leader.disk);
+        group.deliver();
+    }
+    assert_eq!(busy, [false, false, false, false, true, true, true, true, false]);
 }

@@ -30,7 +30,7 @@ fn patient() -> Setup {
 /// The server cannot dial node 2, so node 2 dials the server.
 async fn start(setup: &Setup, test: &str) -> (Server<Kv, Piped>, Outside) {
     let (server, mut outside) = piped::start(setup, &folder(test), PIPE_BYTES).await;
-    outside.dialled.close();
+    outside.refuse_dials().await;
     (server, outside)
 }
 

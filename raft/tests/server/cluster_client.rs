@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use squall_raft::applier::kv::{Answer, Operation};
+use squall_raft::membership::{Change, Configuration};
 use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::server::cluster::{ClusterClient, Failure, Reading};
 use squall_raft::server::dialling::Trouble;
@@ -17,7 +18,7 @@ use tokio::net::TcpListener;
 
 use crate::client::{Pretender, hear_request, reply};
 use crate::cluster::Cluster;
-use crate::setup::{CLUSTER, Setup, addresses, folder, in_time, leads, no_task_is_left, until};
+use crate::setup::{CLUSTER, Setup, addresses, folder, in_time, leader, leads, no_task_is_left, until};
 
 /// An environment in which every name lookup fails.
 fn env() -> Native {
@@ -236,4 +237,41 @@ async fn a_command_without_an_answer_stays_unknown_if_a_stranger_takes_the_addre
     };
     assert!(matches!(failure, Failure::Unknown(_)), "{failure:?}");
     no_task_is_left().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_has_joined_later_is_found_by_its_address_in_the_log() {
+    let (folder, addresses) = (folder("later-leader"), addresses::<2>());
+    let mut servers = Vec::new();
+    for id in 1..=2 {
+        let mut setup = Setup::voter(id, &addresses);
+        setup.raft.membership = Configuration::of_voters([NodeId(1)]).expect("a voter");
+        servers.push(setup.start(&folder.join(format!("node-{id}"))).await);
+    }
+    let client = client(&[addresses[0].clone()]);
+    let put = || Operation::Put { key: "k".into(), value: "v".into() }.encode();
+    in_time("an answer", client.command(put())).await.expect("a leader");
+    let change = Change::default().voter(NodeId(2)).at(NodeId(2), addresses[1].as_str()).learner(NodeId(1));
+    in_time("a change", servers[0].call(Request::Change(change))).await;
+    until("that the new member leads", || leader(&servers[0]) == Some(NodeId(2))).await;
+    in_time("an answer", client.command(put())).await.expect("the new leader");
+    drop(client);
+    for server in servers {
+        server.shutdown().await;
+    }
+    no_task_is_left().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_local_query_waits_for_a_member() {
+    let addresses = addresses::<1>();
+    let client = client(&addresses);
+    let start = async {
+        tokio::time::sleep(Duration::from_millis(1_200)).await;
+        Setup::voter(1, &addresses).start(&folder("late-member")).await
+    };
+    let (answer, server) =
+        tokio::join!(in_time("an answer", client.local_query(Operation::Get { key: "k".into() }.encode())), start);
+    assert!(answer.is_ok(), "{answer:?}");
+    server.shutdown().await;
 }

@@ -132,6 +132,35 @@ async fn heartbeats_pass_a_large_append() {
     no_task_is_left().await;
 }
 
+/// The follower answers heartbeats while the appends behind them are still in their lane.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn appends_that_heartbeats_pass_are_sent_once() {
+    let mut setup = Setup::with_learner("node 2");
+    (setup.limits.write_ns, setup.limits.idle_ns) = (HOUR, HOUR);
+    let (server, mut outside) = piped::start(&setup, &folder("lanes-once"), PIPE_BYTES).await;
+    let mut follower = Follower::greet(in_time("a dial", outside.dialled.recv()).await.expect("a pipe")).await;
+    leads(&server, 1).await;
+    let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await else {
+        panic!("found another answer to a registration")
+    };
+    follower.follow_to(LogIndex(2)).await;
+    for sequence in 1..=8 {
+        in_time("an answer", server.call(put(session, sequence, "large", &[7; 500_000]))).await;
+    }
+    let mut read = 0;
+    while follower.matched < LogIndex(10) {
+        // Each read makes a heartbeat round.
+        in_time("an answer", server.call(Request::Query { query: Default::default() })).await;
+        let (frame, said) = follower.next().await;
+        read += frame.payload.len();
+        follower.answer(said).await;
+    }
+    assert!(read < 9 * 500_000, "found {read} bytes for eight commands of 500,000");
+    drop(follower);
+    assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
+    no_task_is_left().await;
+}
+
 /// The clock stands still, so neither a heartbeat nor a ping wakes the writer between two parts.
 #[tokio::test(flavor = "current_thread")]
 async fn the_parts_of_a_large_append_follow_each_other_at_once() {

@@ -49,6 +49,12 @@ pub struct Outside {
 }
 
 impl Outside {
+    /// Lets all dials of the server fail. One that came before would wait for its handshake, and keep the peer's connection out.
+    pub async fn refuse_dials(&mut self) {
+        self.dialled.close();
+        while self.dialled.recv().await.is_some() {}
+    }
+
     /// Dials the server.
     pub fn dial(&self) -> DuplexStream {
         let (ours, theirs) = tokio::io::duplex(self.pipe_bytes);

@@ -44,7 +44,7 @@ async fn pings_keep_a_quiet_connection_and_silence_ends_it() {
     setup.limits.keepalive_ns = KEEPALIVE;
     setup.limits.idle_ns = IDLE;
     let (server, mut outside, clock) = start_on_a_clock(&setup, &folder("quiet"), PIPE_BYTES).await;
-    outside.dialled.close();
+    outside.refuse_dials().await;
     let mut raw = Raw::on(outside.dial());
     let greeting = Hello { from: Some(member(1)), to: NodeId(2), ..hello(None) };
     raw.say(&hello_bytes(&greeting)).await;
@@ -77,7 +77,7 @@ async fn a_frame_that_never_ends_is_no_sign_of_life() {
     (setup.limits.keepalive_ns, setup.limits.idle_ns) = (KEEPALIVE, IDLE);
     (setup.limits.write_ns, setup.limits.write_ns_per_kib) = (KEEPALIVE, 1);
     let (server, mut outside, clock) = start_on_a_clock(&setup, &folder("endless"), PIPE_BYTES).await;
-    outside.dialled.close();
+    outside.refuse_dials().await;
     let mut raw = Raw::on(outside.dial());
     let greeting = Hello { from: Some(member(1)), to: NodeId(2), ..hello(None) };
     raw.say(&hello_bytes(&greeting)).await;
@@ -199,7 +199,7 @@ async fn a_client_that_pings_stays() {
     let mut setup = Setup::with_learner("node 2");
     setup.limits.session_idle_ns = IDLE;
     let (server, mut outside, clock) = start_on_a_clock(&setup, &folder("pinging"), PIPE_BYTES).await;
-    outside.dialled.close();
+    outside.refuse_dials().await;
     let mut raw = Raw::on(outside.dial());
     raw.say(&hello_bytes(&hello(None))).await;
     assert!(matches!(raw.hear().await, Some(Incoming::Hello(_))));

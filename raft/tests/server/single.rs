@@ -197,7 +197,7 @@ async fn a_disk_that_fails_halts_the_node() {
     // The peer is silent while the disk works.
     (setup.limits.idle_ns, setup.limits.write_ns, setup.limits.handshake_ns) = (HOUR, HOUR, HOUR);
     let (server, mut outside) = piped::start(&setup, &folder("failing-disk"), 4 << 10).await;
-    outside.dialled.close();
+    outside.refuse_dials().await;
     leads(&server, 1).await;
     let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await else {
         panic!("found another answer to a registration")

@@ -17,7 +17,7 @@ async fn what_comes_in_one_piece_is_proposed_in_batches_and_answered_one_by_one(
     let mut setup = Setup::single();
     setup.limits.batch_requests_max = 8;
     let (server, mut outside) = piped::start(&setup, &folder("together"), PIPE_BYTES).await;
-    outside.dialled.close();
+    outside.refuse_dials().await;
     leads(&server, 1).await;
     let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await else {
         panic!("found another answer to a registration")

@@ -80,7 +80,7 @@ pub struct Attempts {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Untried {
-    /// Its trigger never came, or no node matched its target then.
+    /// Its trigger never came, no node matched its target then, or it hit nothing on the disk.
     Never,
     /// The atlas forbade it each time.
     Forbidden,

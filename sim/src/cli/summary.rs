@@ -129,7 +129,7 @@ fn untried(scenarios: &[Named], report: &Report) -> String {
     for (named, tally) in scenarios.iter().zip(&report.tallies).filter(|(_, tally)| tally.runs > 0) {
         let of = |wanted: Untried| tally.untried.iter().filter(move |(_, why)| **why == wanted).map(|(place, _)| *place);
         for (why, said) in [
-            (Untried::Never, "never took effect: no trigger, or no target"),
+            (Untried::Never, "never took effect: no trigger, or nothing to hit"),
             (Untried::Forbidden, "never took effect: the atlas forbade it"),
             (Untried::SwitchedOff, "left out of nearly every run by the draw"),
             (Untried::Inexpressible, "impossible in this arena"),

@@ -6,6 +6,7 @@
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::applier::StateMachine;
 use squall_raft::core::Core;
+use squall_raft::core::progress::Progress;
 use squall_raft::core::role::Role;
 use squall_raft::entry::Payload;
 use squall_raft::log_view::View;
@@ -240,17 +241,17 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     }
 
     /// The end of the oldest snapshot that a leader sends to a follower that answers and can store it. That follower goes on with
-    /// the log behind it.
+    /// the log behind it, and keeps it while it catches up.
     fn needed_behind(&self, node: NodeId) -> Option<LogIndex> {
         let (now, span_ns) = (self.arena.local_now(node)?, self.plan.engine.election_timeout.high.0);
         self.arena.with_process(node, |process| {
             let Role::Leader(leader) = process.core()?.role() else { return None };
             let heard = leader.followers.iter().filter(|(_, progress)| progress.heard_at.is_within_ns(span_ns, now));
-            heard
-                .filter(|(_, progress)| !progress.is_stuck())
-                .filter_map(|(_, progress)| progress.snapshot())
-                .map(|sent| sent.index)
-                .min()
+            let behind = |progress: &Progress| {
+                let caught_up_to = progress.catches_up().then_some(progress.matched);
+                progress.snapshot().map(|sent| sent.index).filter(|_| !progress.is_stuck()).or(caught_up_to)
+            };
+            heard.filter_map(|(_, progress)| behind(progress)).min()
         })?
     }
 }

@@ -397,6 +397,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             self.judge_comebacks();
         }
         self.check_budget();
+        if self.ended.is_some() {
+            self.settle_lurking(|_| true);
+        }
         observer.stepped(self.arena.now(), self.arena.events(), &self.arena);
     }
 

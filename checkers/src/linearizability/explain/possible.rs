@@ -105,11 +105,11 @@ impl<'a> Prefix<'a> {
             257..=PENDING_MAX => walk::<{ PENDING_MAX / 64 }>(&*object, &certain, &mut meter),
             _ => {
                 // Most other questions are too wide as well, and each one costs a pass over the history.
-                *spent += 1 + limits.configurations;
+                *spent = spent.saturating_add(limits.configurations).saturating_add(1);
                 return None;
             }
         };
-        *spent += meter.spent() + object.partition().events.len() as u64 / EVENTS_PER_CONFIGURATION;
+        *spent = spent.saturating_add(meter.spent() + object.partition().events.len() as u64 / EVENTS_PER_CONFIGURATION);
         found.ok()
     }
 

@@ -131,9 +131,22 @@ impl<E: Env> Clone for ClusterClient<E> {
     }
 }
 
+/// The connection to a member.
+struct Member<E: Env> {
+    options: Options,
+    client: Client<E>,
+}
+
+impl<E: Env> Member<E> {
+    fn connect(env: &E, options: Options) -> Arc<Self> {
+        Arc::new(Self { client: Client::new(env.clone(), options.clone()), options })
+    }
+}
+
 struct ClientState<E: Env> {
     env: E,
-    members: Vec<(NodeId, Client<E>)>,
+    /// In the order of the route. They are only added to. This lock is taken after that of the route.
+    members: Mutex<Vec<Arc<Member<E>>>>,
     route: Mutex<Route>,
     /// Notified when the route has changed.
     rerouted: Notify,
@@ -158,12 +171,11 @@ impl<E: Env> ClusterClient<E> {
     /// Like [`Self::new`], with options for each connection.
     #[must_use]
     pub fn with_connections(env: E, connections: impl IntoIterator<Item = Options>) -> Self {
-        let connect = |options: Options| (options.node, Client::new(env.clone(), options));
-        let members: Vec<_> = connections.into_iter().map(connect).collect();
-        let route = Route::new(members.iter().map(|(node, _)| *node), || env.entropy());
+        let members: Vec<_> = connections.into_iter().map(|options| Member::connect(&env, options)).collect();
+        let route = Route::new(members.iter().map(|member| member.options.node), || env.entropy());
         let shared = ClientState {
             env,
-            members,
+            members: Mutex::new(members),
             route: Mutex::new(route),
             rerouted: Notify::new(),
             window: Mutex::default(),
@@ -232,9 +244,10 @@ impl<E: Env> ClusterClient<E> {
         let (query, until) = (query.into(), self.deadline());
         let request = || self.reading.request(query.clone());
         if self.reading == Reading::AnyMember
-            && let Some(answer) = self.shared.ask_member(self.shared.next_turn(), until, request()).await
+            && let Ok(Reply::Answered { applied, output }) =
+                self.shared.ask_member(self.shared.next_turn(), Errand::default().patience_ns(), until, request()).await
         {
-            return Ok(answer);
+            return Ok((applied, output));
         }
         loop {
             let answer = self.shared.ask(until, request).await;
@@ -258,7 +271,7 @@ impl<E: Env> ClusterClient<E> {
     /// is down.
     #[must_use]
     pub fn troubles(&self) -> BTreeMap<NodeId, Trouble> {
-        self.shared.members.iter().filter_map(|(node, client)| Some((*node, client.trouble()?))).collect()
+        lock(&self.shared.members).iter().filter_map(|member| Some((member.options.node, member.client.trouble()?))).collect()
     }
 
     fn deadline(&self) -> LocalTime {
@@ -335,9 +348,13 @@ impl<E: Env> ClientState<E> {
                 }
             };
             let patience_ns = errand.patience_ns().min(until.0 - now.0);
-            let answer = self.members[at].1.ask(request(), patience_ns).await;
+            let member = Arc::clone(&lock(&self.members)[at]);
+            let answer = member.client.ask(request(), patience_ns).await;
             if lock(&self.route).hear(at, now, self.env.now(), &answer) {
                 self.rerouted.notify_waiters();
+            }
+            if let Ok(Reply::Refused(Refused::NotLeader { leader: Some(leader) })) = answer {
+                self.find(leader, &member, until).await;
             }
             let is_unknown = matches!(answer, Ok(Reply::Unknown));
             match errand.hear(answer) {
@@ -353,6 +370,22 @@ impl<E: Env> ClientState<E> {
         }
     }
 
+    /// Connects to a leader that has joined later, at its address in the log of the member that has named it.
+    async fn find(&self, leader: NodeId, asked: &Member<E>, until: LocalTime) {
+        if lock(&self.route).knows(leader) {
+            return;
+        }
+        let patience_ns = Errand::default().patience_ns().min(until.0.saturating_sub(self.env.now().0));
+        let Ok(Reply::Members { members, .. }) = asked.client.ask(Request::Members, patience_ns).await else { return };
+        let mut route = lock(&self.route);
+        if let Some(address) = members.address(leader).filter(|_| !route.knows(leader)) {
+            let options = Options { node: leader, address: address.to_owned(), ..asked.options.clone() };
+            lock(&self.members).push(Member::connect(&self.env, options));
+            route.add_leader(leader, self.env.entropy());
+            self.rerouted.notify_waiters();
+        }
+    }
+
     /// Waits for a future until the deadline. Nothing was sent yet, so a timeout means that there was no effect.
     async fn in_time<T>(&self, until: LocalTime, future: impl Future<Output = T>) -> Result<T, Failure> {
         tokio::select! {
@@ -364,7 +397,7 @@ impl<E: Env> ClientState<E> {
 
     /// Returns whether another member or program answers at every address.
     fn is_nobody_there(&self) -> bool {
-        self.members.iter().all(|(_, client)| matches!(client.trouble(), Some(Trouble::Stranger { .. })))
+        lock(&self.members).iter().all(|member| matches!(member.client.trouble(), Some(Trouble::Stranger { .. })))
     }
 
     fn standing(&self) -> Standing {
@@ -379,7 +412,7 @@ impl<E: Env> ClientState<E> {
             (None, Some(refused)) => format!("refuses ({refused:?})"),
             (None, None) => "has not answered in time, or was not asked".to_owned(),
         };
-        let members = self.members.iter().enumerate();
-        Standing(members.map(|(at, (node, client))| (*node, said(at, client))).collect())
+        let members = lock(&self.members);
+        Standing(members.iter().enumerate().map(|(at, member)| (member.options.node, said(at, &member.client))).collect())
     }
 }

@@ -2,13 +2,21 @@
 //!
 //! Not here: what each of them relies on ([`crate::node::request`]).
 
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
 use bytes::Bytes;
 
 use super::errand::Errand;
 use super::{ClientState, ClusterClient, Failure};
-use crate::node::request::{Reply, Request};
+use crate::node::request::{Refused, Reply, Request};
+use crate::server::client::Unanswered;
 use crate::server::env::Env;
+use crate::server::tasks::lock;
 use crate::types::{LocalTime, LogIndex};
+
+/// The pause after all members have been asked in vain.
+const PAUSE_NS: u64 = 50_000_000;
 
 /// The way in which queries are answered. Each answer reflects every command that was answered before, to any client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -44,31 +52,49 @@ impl<E: Env> ClusterClient<E> {
     /// lower index would go back in time.
     ///
     /// # Errors
-    /// [`Failure::OutOfTime`] if no member answers.
+    /// [`Failure::OutOfTime`] if no member answers in time.
     pub async fn local_query(&self, query: impl Into<Bytes>) -> Result<(LogIndex, Bytes), Failure> {
-        let (query, until) = (query.into(), self.deadline());
-        for turn in (self.shared.next_turn()..).take(self.shared.members.len()) {
-            if let Some(answer) = self.shared.ask_member(turn, until, Request::LocalQuery { query: query.clone() }).await {
-                return Ok(answer);
+        let (query, until, shared) = (query.into(), self.deadline(), &*self.shared);
+        let mut patience_ns = Errand::default().patience_ns();
+        let first = shared.next_turn();
+        for turn in first.. {
+            match shared.ask_member(turn, patience_ns, until, Request::LocalQuery { query: query.clone() }).await {
+                Ok(Reply::Answered { applied, output }) => return Ok((applied, output)),
+                Ok(Reply::Refused(Refused::TooLarge)) => return Err(Failure::Refused(Refused::TooLarge)),
+                // All members may be busy with the same slow command.
+                Err(Unanswered::Unknown) => patience_ns = patience_ns.saturating_add(patience_ns / 4),
+                _ => {}
+            }
+            let has_asked_all = (turn + 1 - first).is_multiple_of(lock(&shared.members).len());
+            if has_asked_all && shared.env.now() < until {
+                shared.env.sleep_until(shared.env.now().plus_ns(PAUSE_NS).min(until)).await;
+            }
+            if shared.env.now() >= until || shared.is_nobody_there() {
+                break;
             }
         }
-        Err(Failure::OutOfTime(self.shared.standing()))
+        Err(Failure::OutOfTime(shared.standing()))
     }
 }
 
 impl<E: Env> ClientState<E> {
-    /// The position of the member that gets the next query.
+    /// The turn of the member that gets the next query.
     pub(super) fn next_turn(&self) -> usize {
-        self.turn.fetch_add(1, std::sync::atomic::Ordering::Relaxed) % self.members.len().max(1)
+        self.turn.fetch_add(1, Ordering::Relaxed) % lock(&self.members).len().max(1)
     }
 
-    /// Sends a query to one member. `None` if that member cannot answer now.
-    pub(super) async fn ask_member(&self, turn: usize, until: LocalTime, request: Request) -> Option<(LogIndex, Bytes)> {
-        let (_, member) = self.members.get(turn.checked_rem(self.members.len())?)?;
-        let left_ns = until.0.saturating_sub(self.env.now().0);
-        match member.ask(request, Errand::default().patience_ns().min(left_ns)).await {
-            Ok(Reply::Answered { applied, output }) => Some((applied, output)),
-            _ => None,
-        }
+    /// Sends a query to the member whose turn it is.
+    pub(super) async fn ask_member(
+        &self,
+        turn: usize,
+        patience_ns: u64,
+        until: LocalTime,
+        request: Request,
+    ) -> Result<Reply, Unanswered> {
+        let member = {
+            let members = lock(&self.members);
+            turn.checked_rem(members.len()).map(|at| Arc::clone(&members[at])).ok_or(Unanswered::NeverSent)?
+        };
+        member.client.ask(request, patience_ns.min(until.0.saturating_sub(self.env.now().0))).await
     }
 }

@@ -38,6 +38,13 @@ struct Member {
     refused: Option<Refused>,
 }
 
+impl Member {
+    fn new(id: NodeId, entropy: u64) -> Self {
+        let rests = Backoff::new(REST_NS.0, REST_NS.1, entropy);
+        Self { id, rests, rests_until: LocalTime(0), heard_at: None, refused: None }
+    }
+}
+
 /// The next step of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Next {
@@ -50,16 +57,15 @@ pub(super) enum Next {
 impl Route {
     /// A route before the first request. The first member is drawn at random, so that clients spread.
     pub(super) fn new(members: impl IntoIterator<Item = NodeId>, mut entropy: impl FnMut() -> u64) -> Self {
-        let member = |id| Member {
-            id,
-            rests: Backoff::new(REST_NS.0, REST_NS.1, entropy()),
-            rests_until: LocalTime(0),
-            heard_at: None,
-            refused: None,
-        };
-        let members: Vec<Member> = members.into_iter().map(member).collect();
+        let members: Vec<Member> = members.into_iter().map(|id| Member::new(id, entropy())).collect();
         let turn = usize::try_from(entropy() % (members.len() as u64).max(1)).unwrap_or(0);
         Self { members, leader: None, turn, searching_until: LocalTime(0) }
+    }
+
+    /// Adds a member at the last position, which is said to lead.
+    pub(super) fn add_leader(&mut self, id: NodeId, entropy: u64) {
+        self.leader = Some(self.members.len());
+        self.members.push(Member::new(id, entropy));
     }
 
     /// The member to ask now, or the time to wait for.

@@ -114,25 +114,14 @@ impl Place {
         }
     }
 
-    /// Keeps servers from using the folder as long as the returned value lives. Creates no file, so it keeps nobody out of a
-    /// folder without a lock file.
+    /// Keeps servers from using the folder as long as the returned value lives. Creates no file.
     ///
     /// # Errors
     /// If a server runs, or the lock file exists and the lock cannot be tried.
     pub fn hold(&self) -> Result<Held, OpenError> {
-        let Some(path) = self.server.as_ref().map(|server| server.join(LOCK)) else {
-            return Ok(Held { _lock: Some(lock_log(&self.log, File::try_lock_shared)?) });
-        };
-        let file = match File::open(&path) {
-            Ok(file) => file,
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Held { _lock: None }),
-            Err(error) => return Err(failed(&path, "opened")(error).into()),
-        };
-        match file.try_lock_shared() {
-            Ok(()) => Ok(Held { _lock: Some(Lock(file)) }),
-            Err(TryLockError::WouldBlock) => Err(OpenError::Locked { path }),
-            Err(TryLockError::Error(error)) => Err(failed(&path, "tried")(error).into()),
-        }
+        let server = self.server.as_deref().map(share_lock).transpose()?.flatten();
+        let log = self.log.is_dir().then(|| lock_log(&self.log, File::try_lock_shared)).transpose()?;
+        Ok(Held { _locks: [server, log] })
     }
 
     /// Read-only access to the log's files.
@@ -156,7 +145,22 @@ impl Place {
 /// A folder that no server can use as long as this value lives.
 #[derive(Debug)]
 pub struct Held {
-    _lock: Option<Lock>,
+    _locks: [Option<Lock>; 2],
+}
+
+/// Takes a shared lock on the lock file of a server's folder, if there is one.
+fn share_lock(server: &Path) -> Result<Option<Lock>, OpenError> {
+    let path = server.join(LOCK);
+    let file = match File::open(&path) {
+        Ok(file) => file,
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(failed(&path, "opened")(error).into()),
+    };
+    match file.try_lock_shared() {
+        Ok(()) => Ok(Some(Lock(file))),
+        Err(TryLockError::WouldBlock) => Err(OpenError::Locked { path }),
+        Err(TryLockError::Error(error)) => Err(failed(&path, "tried")(error).into()),
+    }
 }
 
 /// The error that writing a file would cause, as far as it can be known without writing.

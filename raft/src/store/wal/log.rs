@@ -163,8 +163,11 @@ impl Log {
     /// The next operation, if there is something to do. No other write may be under way.
     pub(super) fn next(&mut self, options: &Options) -> Option<DiskOp> {
         debug_assert!(self.task.is_none(), "one operation at a time");
-        // All written data is durable now, so purged segments may be removed, unless one of them is in use.
-        if self.closed.has_purged(self.written.purged.index) && !self.fetch.is_under_way() && !self.is_mending() {
+        // All written data is durable now, so purged segments may be removed, unless one of them is in use. Reads of other
+        // segments do not count, because they may follow each other without a break.
+        let purged = self.written.purged.index;
+        let is_read = || self.fetch.file().is_some_and(|file| self.closed.is_purged(&file, purged));
+        if self.closed.has_purged(purged) && !is_read() && !self.is_mending() {
             return self.reclaim();
         }
         if std::mem::take(&mut self.must_close) && self.cursor.offset > SECTOR {

@@ -169,3 +169,24 @@ fn a_term_that_falls_is_refused() {
     let StoreEvent::Failed(error) = event else { panic!("found {event:?}") };
     assert!(error.to_string().contains("found term 0 at index 2, expected at least 1"), "{error}");
 }
+
+/// While a follower catches up under load, a read is under way whenever a write ends.
+#[test]
+fn purged_segments_are_removed_unless_they_are_being_read() {
+    for (read, removes) in [(9, true), (1, false)] {
+        let options = options(4 << 10, 0);
+        let (mut disk, _) = write(options, [2_000; 9]);
+        let (mut wal, _) = boot(options, 2, Order::AsAsked, |op| disk.carry_out(op));
+        let (mut under_way, mut has_removed) = (Vec::new(), false);
+        wal.fetch(LogId::new(1, read));
+        wal.publish(IoId { boot: BootNumber(2), seq: 1 }, LogId::new(1, 5), Bytes::new());
+        wal.flush(&mut under_way);
+        while let Some(at) = under_way.iter().position(|(_, what)| !matches!(what, DiskOp::Read { .. })) {
+            let (op, what) = under_way.remove(at);
+            has_removed |= matches!(what, DiskOp::Remove { .. });
+            wal.disk_done(op, disk.carry_out(&what), &mut under_way);
+            wal.flush(&mut under_way);
+        }
+        assert_eq!((under_way.len(), has_removed), (1, removes), "while entry {read} is read");
+    }
+}

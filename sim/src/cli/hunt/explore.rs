@@ -25,6 +25,9 @@ use crate::cli::witness::Witness;
 use crate::cli::{INTERRUPTED, PANIC, Refused, USAGE, shown};
 use crate::run::subject::KvSubject;
 
+/// The most panics of squall itself that a state keeps.
+const PANICS_MAX: usize = 16;
+
 /// A hunt that is going on. Workers and the summary share it.
 pub(super) struct Explorer {
     scenarios: Scenarios,
@@ -256,10 +259,14 @@ impl Listener for Explorer {
         let (name, replay) = (self.scenarios.named[job.scenario].name.clone(), self.command(job));
         self.progress.say(&format!("{name} seed {}: squall panicked: {said}", job.seed));
         self.witness.ended(&replay);
-        self.lock().state.panics.push(PanicJson { name, seed: job.seed, message: said.to_owned(), replay });
+        let mut parts = self.lock();
+        if parts.state.panics.len() < PANICS_MAX && !parts.is_closed {
+            parts.state.panics.push(PanicJson { name, seed: job.seed, message: said.to_owned(), replay });
+            self.save_parts(&mut parts);
+        }
+        drop(parts);
         // Without this, the generation would never end.
         self.add(job, &Findings::default());
-        self.save();
     }
 }
 

@@ -49,7 +49,6 @@ impl Waiting {
         waiting
     }
 
-    /// The counter of an event and a target. A linear search is enough, because there are few different targets.
     /// The fault that begins at the alarm of this one. Alarms of one instant ring in a drawn order, and faults of one instant
     /// begin in the order of the plan.
     pub(super) fn first_at_time_of(&mut self, plan: &[Fault], i: u32) -> u32 {
@@ -58,6 +57,7 @@ impl Waiting {
         first.filter(|first| self.times.remove(first)).map_or(i, |(_, first)| first)
     }
 
+    /// The counter of an event and a target. A linear search is enough, because there are few different targets.
     fn counter(&mut self, event: Event, who: &Target) -> &mut Counter {
         let counters = self.events.entry(event).or_default();
         let at = counters.iter().position(|counter| counter.who == *who).unwrap_or(counters.len());

@@ -18,8 +18,8 @@ pub(in crate::run) struct Disks {
     /// The number of faults that the atlas forbade, by kind.
     suppressed: BTreeMap<&'static str, u64>,
     power_losses: u64,
-    /// The operations that lasting faults have hit, by node and kind of fault.
-    effects: BTreeMap<(u64, &'static str), u64>,
+    /// The operations that lasting faults have hit, and those that the atlas has spared, by node and kind of fault.
+    effects: BTreeMap<(u64, &'static str), (u64, u64)>,
     /// True if any disk has ever lacked promised data, or done something other than it was told.
     has_spoilt: bool,
 }
@@ -105,9 +105,8 @@ impl Disks {
     pub fn touched(&mut self, node: u64, touch: DiskAnomaly, leads: bool, marks: &mut Marks) {
         let is_wrong = !matches!(touch, DiskAnomaly::OutOfOrder | DiskAnomaly::Spared);
         self.has_spoilt |= is_wrong;
-        if let Some(kind) = cause(touch) {
-            *self.effects.entry((node, kind)).or_default() += 1;
-        }
+        let (hit, spared) = self.effects.entry((node, cause(touch))).or_default();
+        *(if touch == DiskAnomaly::Spared { spared } else { hit }) += 1;
         let Some(notes) = self.of(node) else { return };
         notes.led |= leads;
         notes.has_failed |= is_wrong;
@@ -131,9 +130,9 @@ impl Disks {
         }
     }
 
-    /// The operations of a node that faults of this kind have hit. `None` for a fault that happens only once.
-    pub fn effects(&self, node: u64, fault: &DiskFault) -> Option<u64> {
-        fault.lasts().then(|| self.effects.get(&(node, kind(fault))).copied().unwrap_or(0))
+    /// The operations of a node that faults of this kind have hit and spared. `None` for a fault that happens only once.
+    pub fn effects(&self, node: u64, fault: &DiskFault) -> Option<(u64, u64)> {
+        fault.lasts().then(|| self.effects.get(&(node, kind(fault))).copied().unwrap_or_default())
     }
 
     pub fn faulted(&mut self, node: u64, fault: &DiskFault, dealt: FaultOutcome, disk: &Disk, marks: &mut Marks) {
@@ -216,14 +215,13 @@ impl Disks {
 }
 
 /// The kind of fault that causes an anomaly.
-const fn cause(touch: DiskAnomaly) -> Option<&'static str> {
+const fn cause(touch: DiskAnomaly) -> &'static str {
     match touch {
-        DiskAnomaly::Failed(_) => Some("disk_errors"),
-        DiskAnomaly::NoRoom => Some("full_disk"),
-        DiskAnomaly::Lied => Some("lying_fsync"),
-        DiskAnomaly::ReadAstray | DiskAnomaly::WroteAstray => Some("misdirect"),
-        DiskAnomaly::OutOfOrder => Some("reorder_disk"),
-        DiskAnomaly::Spared => None,
+        DiskAnomaly::Failed(_) => "disk_errors",
+        DiskAnomaly::NoRoom => "full_disk",
+        DiskAnomaly::Lied => "lying_fsync",
+        DiskAnomaly::ReadAstray | DiskAnomaly::WroteAstray | DiskAnomaly::Spared => "misdirect",
+        DiskAnomaly::OutOfOrder => "reorder_disk",
     }
 }
 

@@ -26,8 +26,8 @@ pub(in crate::run) struct Lurking {
     /// Its place in the plan.
     fault: u32,
     what: DiskFault,
-    /// The operations of that node which such faults had hit before.
-    before: u64,
+    /// The operations of that node which such faults had hit before, and those that the atlas had spared.
+    before: (u64, u64),
 }
 
 /// Faults.
@@ -114,8 +114,10 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     /// Decides which of these disk faults have hit an operation.
     pub(in crate::run) fn settle_lurking(&mut self, is_meant: impl Fn(&Lurking) -> bool) {
         for Lurking { node, fault, what, before } in self.lurking.extract_if(.., |lurking| is_meant(lurking)) {
-            if self.judge.disks.effects(node, &what) > Some(before) {
-                self.tried.insert(fault, true);
+            match self.judge.disks.effects(node, &what) {
+                Some((hit, _)) if hit > before.0 => _ = self.tried.insert(fault, true),
+                Some((_, spared)) if spared > before.1 => _ = self.tried.entry(fault).or_default(),
+                _ => {}
             }
         }
     }
