@@ -30,6 +30,7 @@ pub(super) struct Maps<'m> {
     processes: BTreeSet<String>,
     /// True if one of them has not begun with the index 0.
     share_indexes: bool,
+    has_timed_out: bool,
     /// The prefix of a key: `:` in EDN.
     sigil: &'static str,
 }
@@ -42,13 +43,21 @@ enum Who<'a> {
 
 impl<'m> Maps<'m> {
     pub fn new(runs: Runs<'m>, sigil: &'static str) -> Self {
-        Self { runs, clocks: Clocks::default(), index: None, processes: BTreeSet::new(), share_indexes: false, sigil }
+        Self {
+            runs,
+            clocks: Clocks::default(),
+            index: None,
+            processes: BTreeSet::new(),
+            share_indexes: false,
+            has_timed_out: false,
+            sigil,
+        }
     }
 
     /// Begins another run, on an empty system.
     pub fn next_run(&mut self) -> Result<(), Misplaced> {
         self.clocks = Clocks::default();
-        (self.index, self.share_indexes) = (None, false);
+        (self.index, self.share_indexes, self.has_timed_out) = (None, false, false);
         self.processes.clear();
         self.runs.next()
     }
@@ -148,8 +157,13 @@ impl<'m> Maps<'m> {
         let Some(index) = self.number(map, "index")?.filter(|index| 0 <= *index) else { return Ok(false) };
         if self.runs.options.order == Order::OfTimes {
             // Indexes may come in any order. If each client counts its own, the 0 of another client begins no run.
-            let is_known = !self.processes.insert(self.field(map, "process")?.describe());
-            self.share_indexes |= !is_known && index > 0;
+            let process = self.field(map, "process")?;
+            let is_known = !self.processes.insert(process.describe());
+            if matches!(process, Value::Int(_)) {
+                // After a timeout, a client goes on under another number.
+                self.share_indexes |= !is_known && index > 0 && !self.has_timed_out;
+                self.has_timed_out |= map.get("type").and_then(Value::name).and_then(events::kind) == Some(Some(Returned::Info));
+            }
             return Ok(index == 0 && self.index.replace(0).is_some() && (is_known || self.share_indexes));
         }
         match self.index.replace(index) {

@@ -63,6 +63,8 @@ fn by_their_times_the_joined_files_of_clients_are_one_run() {
     let late = [(1, "invoke", "read", 2, 1), (1, "ok", "read", 3, 2), (0, "invoke", "write", 1, 0), (0, "ok", "write", 4, 3)];
     assert_eq!([runs(&joined), runs(&late), runs(&[joined, joined].concat())], [1, 1, 2]);
     assert_eq!(runs(&[&late[..], &[(2, "invoke", "read", 1, 0)]].concat()), 2, "all clients share one count");
+    let renumbered = [(0, "invoke", "write", 1, 0), (0, "info", "write", 2, 1), (2, "invoke", "write", 3, 2)];
+    assert_eq!(runs(&[&renumbered[..], &joined[2..]].concat()), 1);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //! Not here: the consequences of a stalled or failed disk ([`super::own_disk`]).
 
 use std::collections::VecDeque;
+use std::mem::take;
 
 use super::{Core, Effect, Output};
 use crate::entry::Persist;
@@ -23,30 +24,52 @@ pub(super) struct Io {
     pub(super) log: LogId,
     /// The last time at which the disk ended a write or was idle.
     pub(super) worked_at: LocalTime,
-    /// Payload bytes that a leader has admitted before a write that is not durable yet, and since then.
-    admitted: (u64, IoId, u64),
+    admitted: Admitted,
 }
 
 impl Io {
     /// The state at the start of a boot: nothing was issued, and the recovered log is durable.
     pub(super) const fn new(start: IoId, log: LogId) -> Self {
-        let admitted = (0, start, 0);
+        let admitted = Admitted { bytes: 0, portions: VecDeque::new(), newest: 0 };
         Self { last: start, hard: start, durable: start, marks: VecDeque::new(), log, worked_at: LocalTime(0), admitted }
     }
 
-    /// Admits a command, unless the disk is far behind. Followers can commit without this disk, and its queue would fill the
-    /// memory. The count may include one round of writes that are durable by now, so the limit counts twice.
+    /// Admits a command, unless the disk is behind by twice `bytes_max`. Followers can commit without this disk, and its queue
+    /// would fill the memory.
     #[inline]
     pub(super) fn admit(&mut self, bytes: u64, bytes_max: u64) -> bool {
-        let (before, write, since) = &mut self.admitted;
-        if *write <= self.durable {
-            (*before, *write, *since) = (if self.durable == self.last { 0 } else { *since }, self.last, 0);
+        let Admitted { bytes: all, portions, newest } = &mut self.admitted;
+        while let Some((_, bytes)) = portions.pop_front_if(|(write, _)| *write <= self.durable) {
+            *all -= bytes;
         }
-        let has_room = before.saturating_add(*since) <= bytes_max.saturating_mul(2);
-        *since += if has_room { bytes } else { 0 };
+        if *newest > bytes_max / PORTIONS {
+            portions.push_back((self.last, take(newest)));
+        }
+        if self.durable == self.last {
+            (*all, *newest) = (0, 0);
+            portions.clear();
+        }
+        let has_room = *all <= bytes_max.saturating_mul(2);
+        if has_room {
+            (*all, *newest) = (*all + bytes, *newest + bytes);
+        }
         has_room
     }
 }
+
+/// Payload bytes that a leader has admitted, and that may not be durable. They are kept in portions, which costs less than a record
+/// for each write.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Admitted {
+    bytes: u64,
+    /// The write with which each portion is durable, and its bytes.
+    portions: VecDeque<(IoId, u64)>,
+    /// The bytes that are in no portion yet.
+    newest: u64,
+}
+
+/// So many portions are as much as `uncommitted_bytes_max`.
+const PORTIONS: u64 = 8;
 
 impl Core {
     #[inline(always)] // Inlined like the whole path to the store's queue, because each caller knows the kind of write.

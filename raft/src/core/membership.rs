@@ -111,8 +111,8 @@ impl Members {
 
     /// Notes the commit index as the goal of new voters, unless the last one is recent. Under steady writes, a member that is
     /// further away than the quorum never reaches the present commit index (thesis, §4.2.1).
-    fn set_goal(&mut self, now: LocalTime, commit: LogIndex, span_ns: u64) {
-        if self.goal.0 < self.since.max(LogIndex(1)) || !self.goal.1.is_within_ns(span_ns, now) {
+    pub(super) const fn renew_goal(&mut self, now: LocalTime, commit: LogIndex, span_ns: u64) {
+        if !self.is_settled && !self.goal.1.is_within_ns(span_ns, now) {
             self.goal = (commit, now);
         }
     }
@@ -296,9 +296,9 @@ impl Core {
         if !matches!(&self.role, Role::Leader(leader) if is_free(leader) && self.has_committed(leader)) {
             return;
         }
-        self.members.set_goal(now, self.commit, self.config.timing.election_timeout_min_ns);
         let Role::Leader(leader) = &mut self.role else { return };
-        let (members, since, (goal, _)) = (&self.members.current, self.members.since, self.members.goal);
+        let (members, since) = (&self.members.current, self.members.since);
+        let goal = self.members.goal.0.max(since);
         // A removed member has its last entry, or is not there.
         let span_ns = self.config.timing.election_timeout_max_ns;
         let stays = |(node, progress): &(NodeId, Progress)| {

@@ -65,6 +65,7 @@ impl Core {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+        self.members.renew_goal(now, self.commit, self.config.timing.election_timeout_min_ns);
         leader.round += 1;
         leader.heartbeat_at = now.plus_ns(self.config.timing.heartbeat_interval_ns);
         let round = leader.round;

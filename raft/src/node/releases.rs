@@ -4,8 +4,8 @@
 
 use super::Node;
 use crate::applier::StateMachine;
-use crate::core::Core;
 use crate::core::role::Role;
+use crate::core::{Core, quorum};
 use crate::membership::Change;
 use crate::types::NodeId;
 
@@ -70,8 +70,10 @@ impl<S: StateMachine> Node<S> {
     pub(super) fn successor_of_this_release(&self) -> Option<NodeId> {
         let core = self.core().filter(|_| !self.lacking.details.is_empty())?;
         let (Role::Leader(leader), members) = (core.role(), core.membership()) else { return None };
-        let is_able = |node: NodeId| members.is_voter(node) && !members.is_witness(node) && !self.lacking.details.contains(&node);
-        let able = leader.followers.iter().filter(|(node, _)| is_able(*node));
+        let knowing: Vec<NodeId> = members.voters().iter().copied().filter(|node| !self.lacking.details.contains(node)).collect();
+        // The others do not answer a successor's request for votes either.
+        let is_able = |node: &NodeId| knowing.contains(node) && !members.is_witness(*node) && quorum::elects(members, &knowing);
+        let able = leader.followers.iter().filter(|(node, _)| is_able(node));
         able.max_by_key(|(_, progress)| (progress.matched, progress.heard_at)).map(|(node, _)| *node)
     }
 

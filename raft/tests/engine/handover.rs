@@ -120,8 +120,8 @@ fn only_another_voter_that_answers_can_take_over() {
 #[test]
 fn a_member_of_an_older_release_is_not_chosen() {
     let mut group = five();
-    [3, 4, 5].into_iter().for_each(|node| group.members[0].node.meet_details(NodeId(node), false));
+    [4, 5].into_iter().for_each(|node| group.members[0].node.meet_details(NodeId(node), false));
     group.members[0].ask(9, Request::HandOver { to: None, within_ns: SECOND });
     group.deliver();
-    assert!(leads(&group, 1));
+    assert!(leads(&group, 1) || leads(&group, 2));
 }

@@ -62,15 +62,20 @@ fn a_leader_is_busy_while_its_disk_is_far_behind() {
     group.lead(0);
     let (mut held, mut busy) = (VecDeque::new(), Vec::new());
     for sequence in 1..=9 {
-        if sequence == 9 {
-            group.members[0].disk = take(&mut held);
-            group.deliver();
-        }
         let leader = &mut group.members[0];
+        if sequence == 8 {
+            // Only the first command becomes durable.
+            leader.disk = take(&mut held);
+            let durable = |leader: &Member<Told>| leader.node.core().expect("it runs").durable_log();
+            let before = durable(leader);
+            while durable(leader) == before {
+                assert!(leader.disk_works_once());
+            }
+        }
         leader.command(sequence, SessionId(2), sequence, &[7; 1_000]);
         busy.push(leader.events().contains(&Event::Replied(sequence, Reply::Refused(Refused::Busy))));
         held.append(&mut leader.disk);
         group.deliver();
     }
-    assert_eq!(busy, [false, false, false, false, true, true, true, true, false]);
+    assert_eq!(busy, [false, false, false, false, false, true, true, false, true]);
 }

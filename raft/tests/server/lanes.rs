@@ -147,8 +147,12 @@ async fn appends_that_heartbeats_pass_are_sent_once() {
     for sequence in 1..=8 {
         in_time("an answer", server.call(put(session, sequence, "large", &[7; 500_000]))).await;
     }
-    let mut read = 0;
-    while follower.matched < LogIndex(10) {
+    let (mut read, mut last) = (0, Some(put(session, 9, "small", b"")));
+    while follower.matched < LogIndex(11) {
+        // This command comes behind all copies.
+        if let Some(last) = last.take_if(|_| follower.matched == LogIndex(10)) {
+            in_time("an answer", server.call(last)).await;
+        }
         // Each read makes a heartbeat round.
         in_time("an answer", server.call(Request::Query { query: Default::default() })).await;
         let (frame, said) = follower.next().await;

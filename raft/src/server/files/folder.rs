@@ -344,7 +344,7 @@ mod tests {
 
     #[test]
     fn room_is_made_only_of_files_that_hold_nothing_needed() {
-        let log = std::env::temp_dir().join(format!("squall-room-{}", std::process::id()));
+        let log = std::env::current_exe().unwrap().with_extension("room");
         fs::create_dir_all(&log).unwrap();
         let (last, segment) = (LogId::new(1, 9), |unique| SegmentId { base: LogIndex(1), unique });
         let files = [
