@@ -14,10 +14,12 @@
 //! so that a broken pipeline restarts replication only once (the follower's side: [`super::role::Gap`]).
 //! Not here: the limits on appends under way ([`super::inflight`]). Read next: [`super::replication`].
 
+mod shipment;
+
+use self::shipment::Shipment;
 use super::inflight::{Inflight, Room, Sent};
 use crate::limit::Limit;
-use crate::message::SnapshotPart;
-use crate::types::{LocalTime, LogId, LogIndex};
+use crate::types::{LocalTime, LogIndex};
 
 /// A follower's replication state. `matched < next` always.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -57,89 +59,6 @@ enum Mode {
     Snapshot(Shipment),
 }
 
-/// A snapshot on its way to a follower.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Shipment {
-    last: LogId,
-    /// The offset up to which the follower has answered.
-    offset: u64,
-    /// The offset of the next part to read. The parts before it are under way.
-    next: u64,
-    /// The length of the file, once a part was read.
-    file_bytes: u64,
-    /// The length of the longest part.
-    part_bytes: u64,
-    /// The most bytes under way, unless a single part is longer. The follower tells it. Older releases take one part at a time.
-    room_bytes: u64,
-    is_reading: bool,
-    /// The number of heartbeats that were answered since the last news of a part.
-    heartbeats: u32,
-    /// The number of answered heartbeats after which the parts under way count as lost. It doubles with each loss, because a part
-    /// takes long on a slow link.
-    patience: u32,
-    /// The answers to heartbeats that may still come without a new request for this snapshot; 0 if the follower did not ask for it.
-    asked_for: u32,
-    /// The highest offset that the follower has reached.
-    furthest: u64,
-    /// The losses of parts since it reached that offset.
-    losses: u32,
-    /// How often it has begun anew since then.
-    restarts: u32,
-    /// The heartbeats that it has answered since then, while parts were under way.
-    waited: u32,
-    /// The time of the last heartbeat that counts.
-    counted_at: LocalTime,
-}
-
-impl Shipment {
-    const fn new(last: LogId) -> Self {
-        Self {
-            last,
-            offset: 0,
-            next: 0,
-            file_bytes: u64::MAX,
-            part_bytes: 0,
-            room_bytes: 0,
-            is_reading: false,
-            heartbeats: 0,
-            patience: PATIENCE.0,
-            asked_for: 0,
-            furthest: 0,
-            losses: 0,
-            restarts: 0,
-            waited: 0,
-            counted_at: LocalTime(0),
-        }
-    }
-
-    /// Returns whether the next part may be read. One part may be under way in any case.
-    const fn may_read(&self) -> bool {
-        let under_way = self.next - self.offset;
-        let fits = self.next < self.file_bytes && under_way + self.part_bytes <= self.room_bytes;
-        !self.is_reading && (under_way == 0 || fits)
-    }
-
-    /// Goes on at an offset. What is under way counts no more.
-    const fn go_to(&mut self, offset: u64) {
-        (self.offset, self.next, self.is_reading, self.heartbeats) = (offset, offset, false, 0);
-    }
-}
-
-/// The first value of [`Shipment::patience`], and the last.
-const PATIENCE: (u32, u32) = (4, 1_024);
-
-/// A repair ends after so many losses without an advance, because the follower gets no entries meanwhile. It then asks again.
-/// [`Shipment::patience`] reaches its last value before.
-const REPAIR_LOSSES_MAX: u32 = 10;
-
-/// A follower that begins anew so often without an advance cannot store the snapshot. The leader keeps no entries for it any more,
-/// and a repair ends. Losses do not count here, because a slow disk causes them too.
-const RESTARTS_MAX: u32 = 10;
-
-/// The same holds after so many heartbeats without an advance, which are minutes. A follower never begins anew if its disk hangs,
-/// or if it cannot store a snapshot of a single part.
-const WAITED_MAX: u32 = 4 * PATIENCE.1;
-
 impl Progress {
     /// The progress of a follower about which nothing is known. `next` follows the end of the leader's log.
     #[must_use]
@@ -173,123 +92,6 @@ impl Progress {
             Mode::Replicate { inflight } => self.next <= last && inflight.bound_by(room).is_none(),
             Mode::Snapshot(_) => false,
         }
-    }
-
-    /// The last entry of the snapshot that is on its way to the follower, if there is one.
-    #[must_use]
-    pub fn snapshot(&self) -> Option<LogId> {
-        self.shipment().map(|(last, _)| last)
-    }
-
-    /// The last entry of the snapshot that is on its way to the follower, and the bytes that have arrived.
-    #[must_use]
-    pub const fn shipment(&self) -> Option<(LogId, u64)> {
-        if let Mode::Snapshot(shipment) = &self.mode { Some((shipment.last, shipment.offset)) } else { None }
-    }
-
-    /// Begins to feed the follower a snapshot, in a new session.
-    pub fn feed_snapshot(&mut self, last: LogId) {
-        self.probe_behind(last.index);
-        self.covered = self.covered.max(last.index);
-        (self.mode, self.lag) = (Mode::Snapshot(Shipment::new(last)), None);
-    }
-
-    /// Begins to feed a snapshot to a follower that asks for it, because it has lost its state or a payload.
-    pub(super) fn begin_repair(&mut self, last: LogId) {
-        self.feed_snapshot(last);
-        self.mode = Mode::Snapshot(Shipment { asked_for: PATIENCE.0, ..Shipment::new(last) });
-    }
-
-    /// Notes that the follower still asks for the snapshot that repairs it.
-    pub(super) const fn asks_again(&mut self) {
-        if let Mode::Snapshot(Shipment { asked_for: asked_for @ 1.., .. }) = &mut self.mode {
-            *asked_for = PATIENCE.0;
-        }
-    }
-
-    /// Counts an answer to a heartbeat, and returns whether a repair goes on. Such a follower has all entries that the snapshot
-    /// covers, so its answer would end the transfer. That is right once it asks no more, or the snapshot cannot be read.
-    #[inline]
-    pub(super) const fn goes_on_with_repair(&mut self) -> bool {
-        let Mode::Snapshot(Shipment { asked_for: asked_for @ 1.., .. }) = &mut self.mode else { return false };
-        *asked_for -= 1;
-        true
-    }
-
-    /// Returns whether the follower has got no further with a snapshot for long.
-    #[must_use]
-    pub const fn is_stuck(&self) -> bool {
-        matches!(self.mode, Mode::Snapshot(Shipment { restarts: RESTARTS_MAX.., .. } | Shipment { waited: WAITED_MAX.., .. }))
-    }
-
-    /// Returns whether the follower has got a snapshot, and has gained on the log ever since.
-    #[must_use]
-    pub const fn catches_up(&self) -> bool {
-        self.lag.is_some()
-    }
-
-    /// Notes a purge up to `through` in a log that ends at `last`. A follower that has just got a snapshot is furthest behind. It
-    /// would need one snapshot after the other if its entries were purged, so they stay as long as its lag shrinks.
-    pub(super) fn compare_lag(&mut self, through: LogIndex, last: LogIndex) {
-        let lag = last.0.saturating_sub(self.matched.0);
-        self.lag = self.lag.filter(|before| lag < *before && self.matched < through).map(|_| lag);
-    }
-
-    /// Takes the next part of the snapshot that must be read, if there is one.
-    pub fn take_wanted_part(&mut self) -> Option<(LogId, u64)> {
-        let Mode::Snapshot(shipment) = &mut self.mode else { return None };
-        if !shipment.may_read() {
-            return None;
-        }
-        shipment.is_reading = true;
-        Some((shipment.last, shipment.next))
-    }
-
-    /// Notes how many bytes of a snapshot may be under way to the follower.
-    pub fn has_room(&mut self, last: LogId, bytes: u64) {
-        if let Mode::Snapshot(shipment) = &mut self.mode
-            && shipment.last == last
-        {
-            shipment.room_bytes = bytes;
-            // The first part has arrived. If it was sent again, the follower's disk was the cause, and no slow link.
-            shipment.patience = (shipment.patience / 2).max(PATIENCE.0);
-        }
-    }
-
-    /// Notes that a part was read. False if it is not the one that the follower needs now.
-    pub fn part_leaves(&mut self, part: &SnapshotPart) -> bool {
-        let Mode::Snapshot(shipment) = &mut self.mode else { return false };
-        let is_wanted = shipment.is_reading && (shipment.last, shipment.next) == (part.last, part.offset);
-        if is_wanted {
-            (shipment.next, shipment.file_bytes) = (part.end(), part.file_bytes);
-            shipment.part_bytes = shipment.part_bytes.max(part.bytes.len() as u64);
-            (shipment.is_reading, shipment.heartbeats) = (false, 0);
-            self.checkpoint = None;
-        }
-        is_wanted
-    }
-
-    /// Notes that the follower wants the part at an offset. False if it is no news.
-    pub fn part_arrived(&mut self, offset: u64) -> bool {
-        let Mode::Snapshot(shipment) = &mut self.mode else { return false };
-        if shipment.offset == offset {
-            return false;
-        }
-        if (shipment.offset..=shipment.next).contains(&offset) {
-            (shipment.offset, shipment.heartbeats) = (offset, 0);
-        } else {
-            // The follower was restarted, could not write a part, or has more parts from an earlier attempt.
-            shipment.restarts = shipment.restarts.saturating_add(u32::from(offset == 0));
-            if shipment.restarts >= RESTARTS_MAX {
-                shipment.asked_for = 0;
-            }
-            shipment.go_to(offset);
-        }
-        shipment.patience = PATIENCE.0;
-        if offset > shipment.furthest {
-            (shipment.furthest, shipment.losses, shipment.restarts, shipment.waited) = (offset, 0, 0, 0);
-        }
-        true
     }
 
     /// The appends of the stream that are under way; `None` while the point of agreement is unknown.
@@ -377,17 +179,6 @@ impl Progress {
         }
     }
 
-    /// Returns whether a heartbeat that leaves now may show a loss. For a snapshot, only one in each interval does: its patience is
-    /// counted in heartbeats, and reads cause hundreds more.
-    pub(super) const fn counts_heartbeat(&mut self, now: LocalTime, interval_ns: u64) -> bool {
-        let Mode::Snapshot(shipment) = &mut self.mode else { return true };
-        let is_due = !shipment.counted_at.is_within_ns(interval_ns, now);
-        if is_due {
-            shipment.counted_at = now;
-        }
-        is_due
-    }
-
     /// Lets the heartbeat of a round show no loss.
     pub(super) fn heartbeat_overtakes(&mut self, round: u64) {
         self.checkpoint.take_if(|(since, _)| *since == round);
@@ -399,23 +190,7 @@ impl Progress {
             return false;
         };
         match &mut self.mode {
-            Mode::Snapshot(shipment) => {
-                if shipment.next == shipment.offset {
-                    return false; // The part is still being read.
-                }
-                shipment.heartbeats += 1;
-                shipment.waited = shipment.waited.saturating_add(1);
-                let lost = shipment.heartbeats >= shipment.patience;
-                if lost {
-                    shipment.go_to(shipment.offset);
-                    shipment.patience = (2 * shipment.patience).min(PATIENCE.1);
-                    shipment.losses = shipment.losses.saturating_add(1);
-                    if shipment.losses >= REPAIR_LOSSES_MAX {
-                        shipment.asked_for = 0;
-                    }
-                }
-                lost
-            }
+            Mode::Snapshot(shipment) => shipment.heartbeat_answered(),
             Mode::Probe { waiting } => {
                 let lost = waiting.is_some();
                 self.mode = Mode::Probe { waiting: None };
@@ -435,7 +210,10 @@ impl Progress {
 
 #[cfg(test)]
 mod tests {
+    use super::shipment::WAITED_MAX;
     use super::*;
+    use crate::message::SnapshotPart;
+    use crate::types::LogId;
 
     const fn up_to(end: u64) -> Sent {
         Sent { end: LogIndex(end), bytes: 8 }
