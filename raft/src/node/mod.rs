@@ -294,7 +294,10 @@ impl<S: StateMachine> Node<S> {
             }
             NodePhase::Running(running) => {
                 let Some(news) = running.snapshots.disk_done(&self.config, op, result) else { return false };
-                running.core.disk_worked(now);
+                // A disk whose writes hang may still serve reads from the page cache.
+                if !matches!(result, Ok(DiskReply::Bytes(_))) {
+                    running.core.disk_worked(now);
+                }
                 if let Some(news) = news {
                     self.on_news(now, news, out);
                 }

@@ -117,6 +117,20 @@ fn rounds_of_reads_do_not_use_up_the_patience_with_a_part() {
     assert_eq!(member.sent.iter().filter(|sent| matches!(sent.body, Body::Snapshot { .. })).count(), 1);
 }
 
+#[test]
+fn reads_of_a_snapshot_hide_no_stalled_write() {
+    let mut member = leader_with_snapshot();
+    let stall_ns = member.config.raft.timing.disk_stall_ns;
+    member.ask(1, Request::Register);
+    member.disk.clear();
+    member.boot.now = member.boot.now.plus_ns(stall_ns - 1);
+    hear(&mut member, 2, LACKS_FIRST);
+    assert_eq!(sessions_of_parts(&member).len(), 1);
+    member.boot.now = member.boot.now.plus_ns(1);
+    member.query(2);
+    assert!(member.observed.iter().any(|seen| matches!(seen, Observation::LeaderDiskStalled { .. })));
+}
+
 /// No honest member does that.
 #[test]
 fn a_follower_that_rejects_the_beginning_of_the_log_gets_no_snapshot() {

@@ -77,5 +77,5 @@ fn a_leader_is_busy_while_its_disk_is_far_behind() {
         held.append(&mut leader.disk);
         group.deliver();
     }
-    assert_eq!(busy, [false, false, false, false, false, true, true, false, true]);
+    assert_eq!(busy, [false, false, false, false, true, true, true, false, true]);
 }

@@ -169,6 +169,11 @@ impl Disk {
         self.folder.promised().get(file).and_then(|id| self.files[id.at()].as_deref()).map(File::promised)
     }
 
+    /// True if the promised file of this name equals the one that a process sees, though it may be an earlier one.
+    pub(crate) fn has_equal_promise(&self, file: &FileName) -> bool {
+        self.promised(file).zip(self.file(file).ok()).is_some_and(|(promised, file)| promised.same(&file.seen()))
+    }
+
     /// Every promised file in ascending order of names.
     pub fn promised_files(&self) -> impl Iterator<Item = (&FileName, &Content)> {
         self.folder.promised().iter().filter_map(|(name, id)| Some((name, self.files[id.at()].as_deref()?.promised())))

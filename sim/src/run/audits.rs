@@ -155,7 +155,11 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 
     /// Judges files on which a node begins to rely. A power loss seldom comes at the moment that shows a missing sync.
     fn audit_synced(&mut self, node: NodeId, is_meant: impl Fn(&FileName) -> bool) {
-        let unsynced = |disk: &Disk| disk.names().find(|file| is_meant(file) && !disk.is_synced(file)).cloned();
+        // A node may write a snapshot once more under the same name. A power loss then brings back an equal one.
+        let is_safe = |disk: &Disk, file: &FileName| {
+            disk.is_synced(file) || matches!(Owner::of(file), Owner::Snapshot(_)) && disk.has_equal_promise(file)
+        };
+        let unsynced = |disk: &Disk| disk.names().find(|file| is_meant(file) && !is_safe(disk, file)).cloned();
         if let Some(file) = self.arena.with_disk(node, unsynced).flatten().filter(|_| self.judge.disks.is_sound(node.0)) {
             let found = format!("node {node} relies on {}, and has not synced the file or its name", file.0);
             self.judge.violation.get_or_insert_with(|| Violation::new(Property::AcknowledgedDurable, found));

@@ -179,6 +179,7 @@ fn purged_segments_are_removed_unless_they_are_being_read() {
         let (mut wal, _) = boot(options, 2, Order::AsAsked, |op| disk.carry_out(op));
         let (mut under_way, mut has_removed) = (Vec::new(), false);
         wal.fetch(LogId::new(1, read));
+        wal.flush(&mut under_way);
         wal.publish(IoId { boot: BootNumber(2), seq: 1 }, LogId::new(1, 5), Bytes::new());
         wal.flush(&mut under_way);
         while let Some(at) = under_way.iter().position(|(_, what)| !matches!(what, DiskOp::Read { .. })) {

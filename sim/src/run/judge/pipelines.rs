@@ -86,7 +86,10 @@ impl Pipelines {
         let (Body::Appended { matched } | Body::HeartbeatAck { matched, .. }) = message.body else { return };
         let (term, session) = (message.envelope.term.0, message.envelope.session);
         let Some(pipeline) = self.between(node, from) else { return };
-        pipeline.acknowledged = pipeline.acknowledged.max((term, message.envelope.from.incarnation, matched.0));
+        // An answer that only tells of a later term acknowledges nothing. A leader ignores that of a removed node.
+        if matched.0 > 0 {
+            pipeline.acknowledged = pipeline.acknowledged.max((term, message.envelope.from.incarnation, matched.0));
+        }
         if pipeline.session.0 != term {
             return;
         }
