@@ -85,7 +85,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         };
         let Some((last, members)) = self.arena.with_process(node, own).flatten() else { return };
         let differs = |process: &Node<S::Machine>| {
-            let is_known = |core: &&Core| core.log().holds(last) && core.snapshot().index <= last.index;
+            // A node knows no members before its snapshot, even if it has lost that snapshot.
+            let is_known = |core: &&Core| core.log().holds(last) && core.snapshot().index <= last.index && !core.lacks_state();
             knowing_members(process).filter(is_known).is_some_and(|core| *core.members_at(last.index) != members)
         };
         if let Some(other) = self.arena.node_ids().find(|other| self.arena.with_process(*other, differs) == Some(true)) {
