@@ -354,6 +354,12 @@ impl Cursor {
         crc32c(&bytes).max(1)
     }
 
+    /// Ends every sector of the frame at this place with its stamp.
+    pub(super) fn restamp(&self, frame: &mut [u8]) {
+        let stamp = self.stamp().to_le_bytes();
+        frame.chunks_exact_mut(SECTOR_BYTES).for_each(|sector| sector[SECTOR_ROOM_BYTES..].copy_from_slice(&stamp));
+    }
+
     /// The place behind a frame that begins here.
     #[must_use]
     pub fn behind(&self, frame_checksum: u32, frame_bytes: u64) -> Self {

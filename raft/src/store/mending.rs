@@ -258,9 +258,7 @@ impl Work {
             self.mended.push(StoredEntry { id: *id, payload: Some(entry.payload.clone()) });
         }
         // The damage may have reached the stamps.
-        for sector in mended.chunks_exact_mut(SECTOR_BYTES) {
-            sector[SECTOR_ROOM_BYTES..].copy_from_slice(&at.stamp().to_le_bytes());
-        }
+        at.restamp(&mut mended);
         let left = match Reader::at(at).check(&mended) {
             Step::Complete(_) => 0,
             Step::Damaged(frame) => frame.damaged,

@@ -102,6 +102,7 @@ impl Recovery {
         if self.needs_witness {
             self.add_witness();
         }
+        self.restore_stamps();
         #[cfg(feature = "mutants")]
         if self.options.bug == Some(crate::mutants::Mutant::D19) {
             let ops = self.changes();
@@ -157,6 +158,17 @@ impl Recovery {
         (self.last_bytes, self.is_missing) = (bytes, true);
     }
 
+    /// Gives an intact last frame its stamps before it is written again. A write that was torn in its padding leaves a whole
+    /// frame without one. The node may acknowledge that frame, and one flipped bit would then make it look torn.
+    fn restore_stamps(&mut self) {
+        if let Some(place) = self.last_frame.filter(|_| !self.is_damaged) {
+            let mut frame = self.last_bytes.to_vec();
+            place.cursor.restamp(&mut frame);
+            self.lacks_stamps = self.last_bytes != frame;
+            self.last_bytes = frame.into();
+        }
+    }
+
     /// The operations that change the content of the folder. They would be enough if no sync had ever failed.
     pub(super) fn changes(&self) -> VecDeque<DiskOp> {
         let file = || self.listed_now().file.clone();
@@ -169,7 +181,7 @@ impl Recovery {
         if self.last_frame.is_none() {
             ops.extend(self.seal());
         }
-        if let Some(place) = self.last_frame.filter(|_| self.is_missing) {
+        if let Some(place) = self.last_frame.filter(|_| self.is_missing || self.lacks_stamps) {
             ops.push_back(DiskOp::WriteSync { file: file(), offset: place.cursor.offset, bytes: self.last_bytes.clone() });
         }
         ops.extend(self.zeros_to(self.torn_end));

@@ -84,7 +84,7 @@
 //! | data | why it is durable when the log is recovered |
 //! |---|---|
 //! | all frames but the last one, with their segments' names and headers | each was synced successfully before the next frame |
-//! | the last frame of the newest segment, even a witness | it is written again |
+//! | the last frame of the newest segment, even a witness | it is written again, with all its stamps |
 //! | zeros behind it, also over an erased batch or a torn write | written again: one sector, or as far as any boot began to |
 //! | a newest segment without a frame | it is made anew, and replaces the old file of the same name |
 //! | the seal before it | written again while no frame follows it; the first frame waits until the seal is synced |
@@ -173,6 +173,8 @@ pub struct Recovery {
     last_bytes: Bytes,
     /// True if the segment lacks these bytes, so that they must be written.
     is_missing: bool,
+    /// True if the frame was read without some of the stamps that these bytes have.
+    lacks_stamps: bool,
     backups: Vec<Backup>,
     /// True if every file that may be a backup was examined.
     knows_backups: bool,
@@ -281,6 +283,7 @@ impl Recovery {
             needs_witness: false,
             last_bytes: Bytes::new(),
             is_missing: false,
+            lacks_stamps: false,
             backups: Vec::new(),
             knows_backups: false,
             is_last: None,

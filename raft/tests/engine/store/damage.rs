@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use squall_raft::entry::{Entry, HardState, Payload, Persist};
 use squall_raft::log_view::View;
 use squall_raft::process::FileName;
-use squall_raft::store::format::{Cursor, FileHeader, SECTOR_BYTES, SegmentId};
+use squall_raft::store::format::{Cursor, FileHeader, SECTOR_BYTES, SECTOR_ROOM_BYTES, SegmentId};
 use squall_raft::store::reader::{Frame, Reader, Record, Run, Step, Summed};
 use squall_raft::store::writer::FrameWriter;
 use squall_raft::store::{Identity, Options, Recovered, StoreError, StoreEvent, wal::Wal};
@@ -152,9 +152,10 @@ fn checking_sees_whatever_reading_does() {
 
 #[test]
 fn a_flipped_bit_is_reported_or_harmless() {
-    let (content, _) = sample();
+    let (content, frames) = sample();
     let (whole, _) = recover(&content);
     let whole = whole.unwrap();
+    let is_last_stamp = |at: usize| at >= small(frames[3].offset) && at % SECTOR_BYTES >= SECTOR_ROOM_BYTES;
     let (mut refused, mut damaged, mut harmless) = (0, 0, 0);
     for at in 0..content.len() {
         for bit in 0..8 {
@@ -162,7 +163,8 @@ fn a_flipped_bit_is_reported_or_harmless() {
             flipped[at] ^= 1 << bit;
             let (outcome, after) = recover(&flipped);
             assert!(loses_nothing(&outcome, &whole), "bit {bit} of byte {at}: {outcome:?}");
-            assert_eq!(after, flipped, "what is damaged is left as it is");
+            let expected = if is_last_stamp(at) { &content } else { &flipped };
+            assert_eq!(&after, expected, "damage is left as it is, except in the stamps of the last frame");
             match outcome {
                 Err(StoreError::Damaged { offset, .. }) => {
                     assert!(offset <= at as u64, "byte {at} is in the frame that is named");

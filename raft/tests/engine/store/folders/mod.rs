@@ -9,11 +9,11 @@ pub mod sample;
 mod witness;
 
 use squall_raft::process::FileName;
-use squall_raft::store::format::{FileHeader, SECTOR_BYTES, SegmentId};
+use squall_raft::store::format::{FileHeader, SECTOR_BYTES, STAMP_BYTES, SegmentId};
 use squall_raft::store::{Fault, StoreError};
 use squall_raft::types::LogIndex;
 
-use self::sample::{Files, Outcome, Sample, damaged_beside, frames, outcome, small};
+use self::sample::{Files, Outcome, Sample, damaged_beside, frames, outcome, recover, small};
 use crate::store::disk::Draws;
 use crate::store::model::Do;
 
@@ -307,6 +307,23 @@ fn a_lost_sector_is_reported_unless_only_the_last_frame_of_the_newest_segment_lo
                 }
             }
         }
+    }
+}
+
+/// A write that the power cuts in its padding leaves a whole frame without a stamp. The node then acknowledges that frame.
+#[test]
+fn a_flipped_bit_is_reported_in_a_last_frame_that_was_recovered_without_its_stamp() {
+    for sample in samples() {
+        let (at, content, frames) = sample.newest();
+        let last = frames.last().expect("a frame");
+        let (start, end) = (small(last.offset), small(last.offset + last.len));
+        let mut torn = content.to_vec();
+        torn[end - STAMP_BYTES..end].fill(0);
+        let (recovered, mut files) = recover(&with(sample.files(), at, torn));
+        assert_eq!(damaged_beside(&recovered.expect("a whole log"), &sample.last().state), Some(0));
+        files[at].1[start + SECTOR_BYTES] ^= 1;
+        let found = outcome(&files, &sample.last().state);
+        assert!(matches!(found, Outcome::Damaged(1)), "{found:?}");
     }
 }
 
