@@ -69,7 +69,8 @@ pub fn sample(list: &str, equivalent: &str, source: impl Fn(&str) -> Result<Stri
     for listed in list.iter().filter(|listed| listed["suppression"].is_null()) {
         let text = |name: &str| listed[name].as_str().ok_or_else(|| format!("found no `{name}` in {listed}"));
         let (id, file, line) = (text("id")?, text("file")?, listed["line"].as_u64().unwrap_or_default());
-        if !is_switched_off(&source(file)?, line) {
+        // Audits judge the engine. The settings can only leave out those in files of their own.
+        if !is_switched_off(&source(file)?, line) && !text("item_path")?.contains("::audit") {
             mutants.push(Mutant {
                 id: id.to_owned(),
                 file: file.trim_start_matches("raft/src/").to_owned(),

@@ -1,8 +1,9 @@
 //! Payloads that are not in memory: evicting them, and reading them back from the store.
 //!
 //! Payloads in memory are bounded by `limits.log_cache_bytes_max`. Those that are not durable yet come on top: about
-//! twice `uncommitted_bytes_max` at a leader, and its appends in flight at a follower. A follower that is far behind needs old payloads again, and so does a node that has just
-//! started. They are read back from the store, as many at a time as the store has in one piece.
+//! twice `uncommitted_bytes_max` at a leader, and its appends in flight at a follower. A follower that is far behind needs old
+//! payloads again, and so does a node that has just started. They are read back from the store, as many at a time as the
+//! store has in one piece.
 //!
 //! Code that finds a payload missing requests it and goes on with other work. The core does not remember the request. When
 //! payloads arrive, all such code tries again, and requests the ones that are still missing.

@@ -148,8 +148,8 @@ impl Core {
         followers.filter_map(|(to, progress)| progress.shipment().map(|(last, bytes)| (*to, last, bytes)))
     }
 
-    /// An index behind which the log is still needed: followers that receive a snapshot, or have just got one, go on there. Those that are not heard
-    /// any more or cannot store it do not count, or the log would grow for ever.
+    /// An index behind which the log is still needed: followers that receive a snapshot, or have just got one, go on there.
+    /// Those that are not heard any more or cannot store it do not count, or the log would grow for ever.
     fn needed_behind(&self, now: LocalTime) -> LogIndex {
         let Role::Leader(leader) = &self.role else { return LogIndex(u64::MAX) };
         let span_ns = self.config.timing.election_timeout_max_ns;

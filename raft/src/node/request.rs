@@ -299,3 +299,74 @@ impl HashEncode for Reply {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+    use std::fmt::Debug;
+
+    use super::*;
+
+    /// Checks the values that `make` builds from all combinations of four small numbers.
+    fn assert_distinct<T: HashEncode + PartialEq + Debug>(make: impl Fn([u64; 4], Bytes) -> Vec<T>) {
+        let mut seen = BTreeMap::new();
+        for bits in 0..16_u64 {
+            let numbers = [0, 1, 2, 3].map(|bit| 1 + (bits >> bit & 1));
+            for value in make(numbers, numbers[3].to_string().into()) {
+                let mut encoded = Vec::new();
+                value.encode(&mut encoded);
+                assert_eq!(seen.get(&encoded).unwrap_or(&value), &value);
+                seen.insert(encoded, value);
+            }
+        }
+    }
+
+    #[test]
+    fn different_requests_have_different_encodings() {
+        assert_distinct(|[a, b, c, _], bytes| {
+            vec![
+                Request::Register,
+                Request::Members,
+                Request::Campaign,
+                Request::Snapshot,
+                Request::Command { session: SessionId(a), sequence: b, first_outstanding: c, command: bytes.clone() },
+                Request::Query { query: bytes.clone() },
+                Request::LeaseQuery { query: bytes.clone() },
+                Request::LocalQuery { query: bytes.clone() },
+                Request::FollowerQuery { query: bytes },
+                Request::HandOver { to: (a > 1).then_some(NodeId(b - 1)), within_ns: c },
+                Request::Change(Change::default().learner(NodeId(a)).at(NodeId(b), format!("host:{c}"))),
+                Request::Change(Change::default().learner(NodeId(a)).renewed(NodeId(b))),
+                Request::Change(Change::default().without(NodeId(a)).witness(NodeId(b))),
+                Request::Change(Change::default().learner(NodeId(a))),
+                Request::Change(Change::default().without(NodeId(a))),
+            ]
+        });
+    }
+
+    #[test]
+    fn different_replies_have_different_encodings() {
+        assert_distinct(|[a, b, ..], output| {
+            let (index, node) = (LogIndex(a), NodeId(b - 1));
+            let plain = [Refused::Busy, Refused::TooLarge, Refused::NotReady, Refused::MayNotCampaign, Refused::NoSnapshot];
+            let replies = [
+                Reply::Unknown,
+                Reply::SessionExpired,
+                Reply::Forgotten,
+                Reply::Campaigning,
+                Reply::Registered { session: SessionId(a) },
+                Reply::Applied { index, output: output.clone() },
+                Reply::Answered { applied: index, output },
+                Reply::Refused(Refused::NotLeader { leader: (a > 1).then_some(node) }),
+                Reply::SnapshotTaken { index },
+                Reply::NothingNew { index },
+                Reply::Changed { index },
+                Reply::HandedOver { to: node },
+                Reply::NotHandedOver(HandoverError::TooLate(node)),
+                Reply::NotChanged(ChangeError::OlderRelease(node)),
+                Reply::Members { since: index, members: Configuration::of_voters([node]).expect("one voter") },
+            ];
+            replies.into_iter().chain(plain.map(Reply::Refused)).collect()
+        });
+    }
+}

@@ -311,6 +311,13 @@ mod tests {
     }
 
     #[test]
+    fn a_record_without_the_magic_is_no_header() {
+        let mut content = header().encode();
+        content[0] ^= 1;
+        assert_eq!(SnapshotHeader::decode(&content.into()), Err(SnapshotFault::Damaged));
+    }
+
+    #[test]
     fn another_version_is_named() {
         let mut content = header().encode();
         content[8] = 2;

@@ -31,6 +31,8 @@ mod slow_disk;
 
 mod follower_reads;
 
+mod forwarding;
+
 mod leases;
 
 mod handover;

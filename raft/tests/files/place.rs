@@ -6,7 +6,8 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 
-use squall_raft::server::files::{Folder, OpenError, Place};
+use squall_raft::process::{DiskOp, DiskReply};
+use squall_raft::server::files::{Disk as _, Folder, OpenError, Place};
 
 use crate::folder::{fresh, names};
 
@@ -35,6 +36,13 @@ fn any_one_of_its_parts_marks_a_servers_folder() {
         assert_eq!(find(&path), of_server(&path), "{part}");
         assert_eq!(names(&path), [part]);
     }
+}
+
+#[test]
+fn a_server_without_a_log_folder_has_an_empty_log() {
+    let path = fresh("place-no-log");
+    fs::create_dir(&path).and_then(|()| fs::write(path.join("lock"), "")).expect("a folder");
+    assert_eq!(find(&path).read_only().execute(&DiskOp::List), Ok(DiskReply::Files(Vec::new())));
 }
 
 #[test]

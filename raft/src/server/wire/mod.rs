@@ -126,3 +126,15 @@ const COPIED_BYTES_MAX: usize = 1_024;
 fn own(payload: Bytes) -> Bytes {
     if payload.len() < COPIED_BYTES_MAX && !payload.is_unique() { Bytes::copy_from_slice(&payload) } else { payload }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_long_payload_keeps_the_receive_buffer_alive() {
+        let buffer = Bytes::from(vec![7; 4 * COPIED_BYTES_MAX]);
+        let shares = |len: usize| own(buffer.slice(..len)).as_ptr() == buffer.as_ptr();
+        assert_eq!([1, COPIED_BYTES_MAX - 1, COPIED_BYTES_MAX].map(shares), [false, false, true]);
+    }
+}

@@ -5,10 +5,12 @@ use proptest::prelude::*;
 use squall_raft::entry::{Entry, HardState, Payload, Persist};
 use squall_raft::log_view::View;
 use squall_raft::process::FileName;
-use squall_raft::store::format::{Cursor, FileHeader, SECTOR_BYTES, SECTOR_ROOM_BYTES, SegmentId};
+use squall_raft::store::format::{
+    Cursor, FRAME_HEADER_BYTES, FileHeader, RECORD_HEADER_BYTES, SECTOR_BYTES, SECTOR_ROOM_BYTES, SegmentId,
+};
 use squall_raft::store::reader::{Frame, Reader, Record, Run, Step, Summed};
 use squall_raft::store::writer::FrameWriter;
-use squall_raft::store::{Identity, Options, Recovered, StoreError, StoreEvent, wal::Wal};
+use squall_raft::store::{Fault, Identity, Options, Recovered, StoreError, StoreEvent, wal::Wal};
 use squall_raft::types::{BootNumber, IoId, LogId, LogIndex, NodeId, Term};
 
 use crate::store::disk::{Disk, Draws};
@@ -181,6 +183,20 @@ fn a_flipped_bit_is_reported_or_harmless() {
     let headers = SECTOR_BYTES + 4 * 64 + 8 * 32;
     assert_eq!((refused / 8, damaged / 8), (headers, payloads));
     assert_eq!(harmless / 8, content.len() - headers - payloads);
+}
+
+#[test]
+fn a_damaged_record_header_is_named_by_its_number() {
+    let (content, frames) = sample();
+    for record in 0..3 {
+        let mut flipped = content.clone();
+        flipped[small(frames[1].offset) + FRAME_HEADER_BYTES + record as usize * RECORD_HEADER_BYTES + 16] ^= 1;
+        let (outcome, _) = recover(&flipped);
+        assert!(
+            matches!(&outcome, Err(StoreError::Damaged { fault, .. }) if *fault == Fault::RecordHeader { record }),
+            "{outcome:?}"
+        );
+    }
 }
 
 /// This sample reserves no space, so its file may end anywhere.

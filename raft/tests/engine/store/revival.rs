@@ -218,3 +218,10 @@ fn a_long_log_is_copied_in_batches() {
         assert!(entries(&boot(&mut new, identity)) == expected(&recover(sample.files()).0.expect("a log"), last));
     }
 }
+
+#[test]
+fn a_log_without_entries_is_no_survivor() {
+    let mut disk = holding(Sample::live(true, &[Do::Vote(Some(1))]).files());
+    let survivor = Survivor::read(options(true), &mut |op| disk.carry_out(op));
+    assert_eq!(survivor.err(), Some(RevivalError::Empty));
+}

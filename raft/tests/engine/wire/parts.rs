@@ -194,3 +194,11 @@ fn limits_that_contradict_each_other_are_refused_by_name() {
     let many = config::Limits { append_entries_max: 1 << 17, ..config::Limits::default() };
     assert_eq!(Limits::default().carry(&many).unwrap_err().field, "limits.append_entries_max");
 }
+
+#[test]
+fn a_message_needs_room_for_the_payloads_and_the_overhead_of_each_entry() {
+    let engine = config::Limits { append_bytes_max: 900, command_bytes_max: 800, append_entries_max: 50, ..Default::default() };
+    let needed = u32::try_from(900 + 50 * ENTRY_BYTES + ENVELOPE_BYTES).expect("a few kilobytes");
+    let carries = |message_bytes_max| Limits { message_bytes_max, ..TIGHT }.carry(&engine).is_ok();
+    assert!(carries(needed) && !carries(needed - 1));
+}
