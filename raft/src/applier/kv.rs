@@ -33,6 +33,8 @@ pub struct Kv {
     /// True if it acts like a database.
     persists: bool,
     durable: Option<Arc<Durable>>,
+    /// See [`Self::refusing_snapshots`].
+    refused_ppm: u64,
 }
 
 /// The state at the last [`StateMachine::persist`].
@@ -101,6 +103,8 @@ pub enum Answer {
     /// The bytes were no operation.
     Malformed,
 }
+
+const MILLION: u64 = 1_000_000;
 
 const GET: u8 = 1;
 const PUT: u8 = 2;
@@ -248,10 +252,14 @@ impl StateMachine for Kv {
     }
 
     fn save(&self, from: Option<&[u8]>) -> Option<Part> {
+        if self.refused_ppm == MILLION || from.is_some() && self.digest % MILLION < self.refused_ppm {
+            return None;
+        }
+        let part_bytes = if self.refused_ppm > 0 { 1 } else { PART_BYTES };
         let mut bytes = Vec::new();
         let from = from.map_or(Bound::Unbounded, Bound::Included);
         for (key, value) in self.values.range::<[u8], _>((from, Bound::Unbounded)) {
-            if bytes.len() >= PART_BYTES {
+            if bytes.len() >= part_bytes {
                 return Some(Part { bytes: bytes.into(), next: Some(key.clone()) });
             }
             put_part(key, &mut bytes);
@@ -271,7 +279,7 @@ impl StateMachine for Kv {
     }
 
     fn fresh(&self) -> Self {
-        if self.persists { Self::database() } else { self.clone() }
+        if self.persists { Self::database().refusing_snapshots(self.refused_ppm) } else { self.clone() }
     }
 
     fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {
@@ -298,7 +306,14 @@ impl Kv {
     #[must_use]
     pub fn after_crash(&self) -> Option<Self> {
         let Durable { values, digest, .. } = &**self.durable.as_ref()?;
-        Some(Self { values: values.clone(), digest: *digest, persists: true, durable: self.durable.clone() })
+        Some(Self { values: values.clone(), digest: *digest, durable: self.durable.clone(), ..*self })
+    }
+
+    /// The same store with one key in each part of a snapshot. It refuses the second part in so many of a million states. If that is
+    /// all of them, it has no snapshots.
+    #[must_use]
+    pub fn refusing_snapshots(self, ppm: u64) -> Self {
+        Self { refused_ppm: ppm, ..self }
     }
 }
 

@@ -17,6 +17,7 @@ use std::ops::AddAssign;
 use squall_checkers::violation::{Need, Violation};
 use squall_raft::node::request::Request;
 use squall_raft::process::Process;
+use squall_raft::server::codec::{KINDS_AT_FIRST, KINDS_WITH_CHANGES};
 use squall_raft::types::{LocalTime, NodeId};
 
 pub use self::kind::{ArenaKind, NotBuilt};
@@ -69,8 +70,10 @@ pub struct DriverLimits {
     pub peer_messages_max: usize,
     /// Requests that are handed to the node together.
     pub batch_requests_max: usize,
-    /// Nodes that run the first release's network format until they restart; the first ones do.
+    /// Nodes that run an older release's network format until they restart; the first ones do.
     pub older_nodes: usize,
+    /// The [kinds of messages](squall_raft::server::codec::KINDS) of that release.
+    pub older_kinds: u64,
     /// These nodes run it again at each start whose number is a multiple of this one; 0 for never.
     pub older_again: u64,
     /// True if the other limits are low as well, and streams take only parts of some writes.
@@ -78,11 +81,14 @@ pub struct DriverLimits {
 }
 
 impl DriverLimits {
-    /// Returns whether the node at a position runs the first release's network format in a boot.
+    /// Returns whether the node at a position runs the older release's network format in a boot.
     pub(crate) const fn is_older(&self, position: usize, boot: u64) -> bool {
         position < self.older_nodes && (boot == 1 || self.older_again > 0 && boot.is_multiple_of(self.older_again))
     }
 }
+
+/// The kinds of messages of each older release. They have added snapshots, changes of the members, handovers, and reads at followers.
+pub(crate) const OLDER_KINDS: [u64; 5] = [KINDS_AT_FIRST, 21, KINDS_WITH_CHANGES, 25, 27];
 
 /// The port on which every node listens.
 const PORT: u16 = 7000;

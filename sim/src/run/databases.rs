@@ -16,7 +16,8 @@ use crate::world::Observer;
 
 /// The state machine of a node's first start.
 pub(super) fn empty<S: Subject>(plan: &Plan, subject: &S) -> S::Machine {
-    if plan.engine.database { subject.database() } else { subject.machine() }
+    let machine = if plan.engine.database { subject.database() } else { subject.machine() };
+    subject.refusing_snapshots(machine, plan.engine.refused_snapshots_ppm)
 }
 
 impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
@@ -39,7 +40,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 
     /// Empties the database of a node that has lost its disks.
     pub(super) fn lose_database(&mut self, node: NodeId) {
-        self.databases.extend(self.plan.engine.database.then(|| (node, self.subject.database())));
+        self.databases.extend(self.plan.engine.database.then(|| (node, empty(&self.plan, &self.subject))));
     }
 
     /// Returns whether a node's present state machine has persisted a state. One from a snapshot has not.

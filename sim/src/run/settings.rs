@@ -6,7 +6,7 @@ use squall_raft::config::{Config, ConfigError, PRIORITY_MAX};
 use squall_raft::membership::{Configuration, ConfigurationError};
 use squall_raft::types::{ClusterId, NodeId};
 
-use crate::arena::{DriverLimits, NotBuilt};
+use crate::arena::{DriverLimits, NotBuilt, OLDER_KINDS};
 use crate::disk::DiskWeather;
 use crate::network::LinkWeather;
 use crate::plan::{self, Plan};
@@ -93,6 +93,7 @@ pub fn driver(plan: &Plan) -> DriverLimits {
         peer_messages_max: count(engine.peer_messages_max),
         batch_requests_max: count(engine.batch_requests_max),
         older_nodes: count(engine.older_nodes),
+        older_kinds: OLDER_KINDS[count(engine.older_release).min(OLDER_KINDS.len() - 1)],
         older_again: engine.older_again,
         is_tight: engine.tight_driver,
     }

@@ -8,6 +8,7 @@ use super::nanos::Nanos;
 use super::path::{Path, Problems};
 use super::range::{Bound, Range};
 use super::schema::Expect;
+use crate::arena::OLDER_KINDS;
 
 /// The least and the most bytes of a log segment. The least holds a header, a seal and two frames. The most exceeds the writes
 /// of any run.
@@ -336,6 +337,8 @@ pub(crate) fn engine(problems: &mut Problems, path: &Path, engine: &Engine) {
     range(problems, &path.field("batch_requests_max"), engine.batch_requests_max, 1, BATCH_REQUESTS_MAX);
     range(problems, &path.field("witnesses"), engine.witnesses, 0, NODES_MAX);
     range(problems, &path.field("older_nodes"), engine.older_nodes, 0, NODES_MAX);
+    range(problems, &path.field("older_release"), engine.older_release, 0, OLDER_KINDS.len() as u64 - 1);
+    range(problems, &path.field("refused_snapshots_ppm"), engine.refused_snapshots_ppm, 0, 1_000_000);
     range(problems, &path.field("older_again"), engine.older_again, 0, 1_000);
     limits(problems, &path.field("limits"), &engine.limits);
 }

@@ -297,6 +297,15 @@ settings! {
         set(_config): { let _of_the_subject = database; };
     }
 
+    /// The states of which the state machine gives no whole snapshot. If that is all of them, it has no snapshots.
+    refused_snapshots_ppm {
+        said: Range<u64> = Range::fixed(0), [];
+        drawn: u64, [default, skip_serializing_if = "is_nothing"];
+        draw(pick, engine): pick.setting("refused_snapshots_ppm", engine.refused_snapshots_ppm);
+        say(refused_snapshots_ppm): Range::fixed(refused_snapshots_ppm);
+        set(_config): { let _of_the_subject = refused_snapshots_ppm; };
+    }
+
     /// True if copies of some crashed disks are damaged, repaired and revived.
     disk_drills {
         said: Range<bool> = Range::fixed(false), [];
@@ -342,13 +351,22 @@ settings! {
         set(_config): { let _of_the_members = witnesses; };
     }
 
-    /// The nodes that run the network format of the first release until they restart.
+    /// The nodes that run the network format of an older release until they restart.
     older_nodes {
         said: Range<u64> = Range::fixed(0), [];
         drawn: u64, [default, skip_serializing_if = "is_nothing"];
         draw(pick, engine): pick.setting("older_nodes", engine.older_nodes);
         say(older_nodes): Range::fixed(older_nodes);
         set(_config): { let _of_the_driver = older_nodes; };
+    }
+
+    /// That release, counted by its network format. 0 is the first one.
+    older_release {
+        said: Range<u64> = Range::fixed(0), [];
+        drawn: u64, [default, skip_serializing_if = "is_nothing"];
+        draw(pick, engine): pick.setting("older_release", engine.older_release);
+        say(older_release): Range::fixed(older_release);
+        set(_config): { let _of_the_driver = older_release; };
     }
 
     /// The starts after which these nodes run it again; 0 for never.

@@ -298,6 +298,8 @@ mod sound {
                 older_snapshots: Range { low: 0, high: 2 },
                 cluster_clients: Range { low: false, high: true },
                 piece_bytes: Range { low: 512, high: 65_536 },
+                older_release: Range { low: 0, high: 4 },
+                refused_snapshots_ppm: Range { low: 0, high: 100_000 },
                 older_again: Range { low: 0, high: 3 },
                 limits,
             }

@@ -25,7 +25,8 @@ pub use parts::Parts;
 pub use receiver::{Heard, Incoming, Receiver};
 
 pub use super::wire::{KINDS, KINDS_AT_FIRST};
-pub(super) use super::wire::{KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_WITNESSES};
+#[doc(hidden)]
+pub use super::wire::{KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_WITNESSES};
 
 use crate::config::{self, ConfigError};
 use crate::entry::Payload;

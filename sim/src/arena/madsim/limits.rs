@@ -1,6 +1,6 @@
 //! The driver's limits in this arena. Production's are so high that no run would reach them.
 
-use squall_raft::server::codec::{self, KINDS_AT_FIRST, PART_BYTES_MIN};
+use squall_raft::server::codec::{self, PART_BYTES_MIN};
 use squall_raft::server::limits::Limits;
 use squall_raft::types::NodeId;
 
@@ -29,7 +29,7 @@ pub(super) fn limits(raft: &squall_raft::config::Config, drawn: Option<DriverLim
     let queue_max = drawn.map_or(usize::try_from(PEER_MESSAGES_MAX).unwrap_or(usize::MAX), |drawn| drawn.peer_messages_max);
     Limits {
         codec: codec::Limits { part_bytes, ..defaults.codec },
-        kinds: if is_older { KINDS_AT_FIRST } else { defaults.kinds },
+        kinds: drawn.filter(|_| is_older).map_or(defaults.kinds, |drawn| drawn.older_kinds),
         control_messages_max: queue_max,
         bulk_messages_max: queue_max,
         batch_requests_max: drawn.map_or(defaults.batch_requests_max, |drawn| drawn.batch_requests_max),

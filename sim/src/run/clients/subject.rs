@@ -36,6 +36,13 @@ pub trait Subject: Clone + Send + 'static {
         None
     }
 
+    /// The same state machine, for runs with the setting `refused_snapshots_ppm`. In so many of a million states it refuses a later
+    /// [part](StateMachine::save) of a snapshot. If that is all of them, it has no snapshots. The default refuses nothing.
+    fn refusing_snapshots(&self, machine: Self::Machine, ppm: u64) -> Self::Machine {
+        let _ = ppm;
+        machine
+    }
+
     /// The model.
     fn model(&self) -> Self::Model;
 
@@ -94,6 +101,10 @@ impl Subject for KvSubject {
 
     fn after_crash(&self, database: &Kv) -> Option<Kv> {
         database.after_crash()
+    }
+
+    fn refusing_snapshots(&self, machine: Kv, ppm: u64) -> Kv {
+        machine.refusing_snapshots(ppm)
     }
 
     fn model(&self) -> KvModel {

@@ -25,6 +25,7 @@ mod sessions;
 pub(in crate::run) mod shadow;
 mod shipments;
 mod stability;
+mod starts;
 mod tails;
 #[cfg(test)]
 mod tests;
@@ -70,6 +71,7 @@ use crate::run::judge::sessions::Sessions;
 use crate::run::judge::shadow::ShadowLog;
 use crate::run::judge::shipments::Shipments;
 use crate::run::judge::stability::Stability;
+use crate::run::judge::starts::Starts;
 use crate::run::judge::tails::Tails;
 use crate::scenario::{Event, Mark};
 use crate::world::{Observer, WorldEvent};
@@ -109,7 +111,7 @@ pub struct Judge {
     pub(in crate::run) to_audit: Vec<(u64, u64, Observation)>,
     /// Changes of the disks that have begun since the last step, with their nodes. They are kept only for drills.
     pub(in crate::run) disk_ops: Option<Vec<(u64, DiskOp)>>,
-    /// Members of the first release, in an arena that has such.
+    /// Members of an older release, in an arena that has such.
     pub(in crate::run) releases: Releases,
     /// Damaged entries with which nodes have started.
     pub(in crate::run) damage: Damage,
@@ -124,6 +126,7 @@ pub struct Judge {
     commands: Commands,
     sessions: Sessions,
     shipments: Shipments,
+    starts: Starts,
     tails: Tails,
     quorums: Quorums,
     stability: Stability,
@@ -172,6 +175,7 @@ impl Judge {
             commands: Commands::default(),
             sessions: Sessions::default(),
             shipments: Shipments::default(),
+            starts: Starts::default(),
             tails: Tails::default(),
             damage: Damage::default(),
             quorums: Quorums::new(plan),
@@ -342,7 +346,7 @@ impl Judge {
         let broken = broken.or_else(|| self.damage.sent(node, message, self.checker.last_committed()));
         // A node that has lost its state has purged more than it has applied.
         let settled = || if self.disks.is_sound(node) { self.checker.last_applied(node) } else { self.checker.last_committed() };
-        let broken = broken.or_else(|| self.tails.sent(node, message, settled));
+        let broken = broken.or_else(|| self.tails.sent(node, message, settled)).or_else(|| self.releases.sent(node, to, message));
         if let Some(broken) = broken.or_else(|| self.operators.sent(at_ns, node, message)) {
             self.violation.get_or_insert(broken);
         }
@@ -439,6 +443,7 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
             }),
             WorldEvent::Booted { node, boot } => {
                 self.disks.booted(node.0);
+                self.starts.booted(node.0);
                 self.releases.forget(node.0);
                 self.cluster.set_up(node.0, true);
                 if let Some(number) = self.boots.get_mut(position(node.0)) {
@@ -521,6 +526,10 @@ impl Judge {
     fn disk_started(&mut self, at_ns: u64, node: u64, what: &DiskOp) {
         let early = self.compaction.disk_began(node, what);
         self.found(early);
+        if self.cluster.get(node).is_some_and(|view| !view.running) {
+            let endless = self.starts.disk_began(node, what);
+            self.found(endless);
+        }
         if !is_read(what) {
             self.obligations.disk_began(node);
             if let Some(ops) = &mut self.disk_ops {

@@ -1,12 +1,14 @@
-//! A node that hears a member of the first release does without what that release lacks: purges and leases.
+//! A node that hears a member of an older release does without what that release lacks: purges, leases and reads at followers.
 //!
-//! That member is the present engine behind the first release's network format, so it would come to no harm. The rule is judged
+//! That member is the present engine behind the older release's network format, so it would come to no harm. The rule is judged
 //! until the members first change. Not here: the format (`arena::madsim`).
 
 use std::collections::BTreeSet;
 
 use squall_checkers::violation::{Property, Violation};
+use squall_raft::message::{Body, Message};
 use squall_raft::observation::Observation;
+use squall_raft::server::codec::{KINDS_AT_FIRST, KINDS_WITH_CHANGES, KINDS_WITH_DETAILS};
 
 use super::{broken, position};
 use crate::arena::DriverLimits;
@@ -36,9 +38,10 @@ impl Releases {
     /// Judges what a node reports.
     #[inline]
     pub(super) fn observed(&mut self, node: u64, observation: &Observation) -> Option<Box<Violation>> {
+        let kinds = self.driver?.older_kinds;
         let (property, what) = match observation {
-            Observation::Purged { .. } => (Property::Liveness, "purges its log"),
-            Observation::ReadByLease { .. } => (Property::Linearizability, "relies on its lease"),
+            Observation::Purged { .. } if kinds == KINDS_AT_FIRST => (Property::Liveness, "purges its log"),
+            Observation::ReadByLease { .. } if kinds < KINDS_WITH_CHANGES => (Property::Linearizability, "relies on its lease"),
             // A leader's snapshot leaves no choice.
             Observation::LogReplaced { .. } => {
                 self.forget(node);
@@ -51,7 +54,17 @@ impl Releases {
             _ => return None,
         };
         let (_, older) = self.heard.iter().find(|(by, _)| *by == node)?;
-        broken(property, node, &format!("{what}, and knows that node {older} runs the first release"))
+        broken(property, node, &format!("{what}, and knows that node {older} runs an older release"))
+    }
+
+    /// Judges a message that leaves a node. The driver would drop this question, and the reads would wait for ever.
+    #[inline]
+    pub(super) fn sent(&self, node: u64, to: u64, message: &Message) -> Option<Box<Violation>> {
+        let is_unknown = matches!(message.body, Body::RequestReadIndex { .. }) && self.driver?.older_kinds < KINDS_WITH_DETAILS;
+        if !is_unknown || !self.heard.contains(&(node, to)) {
+            return None;
+        }
+        broken(Property::Liveness, node, &format!("asks for a read index, and knows that node {to} runs an older release"))
     }
 
     /// Forgets what a node has heard and said.

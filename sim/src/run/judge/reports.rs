@@ -3,7 +3,7 @@
 //! Not here: messages, disks and processes, which need no report ([`super::Judge`]).
 
 use squall_checkers::raft::{Observation as Seen, Role};
-use squall_checkers::violation::Property;
+use squall_checkers::violation::{Property, Violation};
 use squall_raft::observation::{Observation, RoleKind};
 use squall_raft::types::NodeId;
 
@@ -35,6 +35,7 @@ impl Judge {
                     judge.marks.recovered(node, last.index.0, torn_bytes);
                     let started = judge.started(at_ns, node, (term.0, vote.map(|vote| vote.0)), (last.index.0, hash));
                     judge.see(at_ns, number, &started);
+                    judge.found(judge.unstamped(node));
                 });
                 self.recovered.push(node);
                 if self.boots.get(position(node)).is_some_and(|boot| *boot > 1) {
@@ -202,6 +203,9 @@ impl Judge {
                 self.happened(Event::LogReplaced, node);
             }
             Observation::Repaired { id, hash } => self.checked(|judge| {
+                if !judge.disks.may_have_spoilt_data() {
+                    judge.found(broken(Property::Recoverability, node, "reports a repair, and no disk has spoilt any data"));
+                }
                 // The node knew what was missing, though nobody has asked it yet.
                 let doubts = judge.doubtful.len();
                 judge.doubtful.retain(|(doubted, ..)| *doubted != node);
@@ -224,6 +228,12 @@ impl Judge {
         if leads && self.changes.members(node).is_some_and(|members| members.is_voter(NodeId(node))) {
             self.found(broken(Property::Liveness, node, "adds to its log while it hands over"));
         }
+    }
+
+    /// Judges the last frame of a node that has started. If it lacks a stamp, one flipped bit makes it look torn.
+    fn unstamped(&self, node: u64) -> Option<Box<Violation>> {
+        self.shadows.get(position(node)).filter(|shadow| shadow.lacks_stamp() && !self.disks.was_damaged(node))?;
+        broken(Property::AcknowledgedDurable, node, "relies on a last frame that lacks a stamp")
     }
 
     /// Looks at a node's members again after this step, because a truncation or a snapshot may have brought others.

@@ -35,6 +35,7 @@ pub(in crate::run) struct ShadowLog {
     hard: HardState,
     /// The snapshots by which the node has replaced its log in memory, with the hash of the log up to each.
     replacements: Vec<(LogId, u64)>,
+    lacks_stamp: bool,
     buffer: Vec<u8>,
 }
 
@@ -55,8 +56,14 @@ impl ShadowLog {
             earlier: SharedVec::default(),
             hard: HardState::default(),
             replacements: Vec::new(),
+            lacks_stamp: false,
             buffer: Vec::new(),
         }
+    }
+
+    /// Returns whether a sector of the last promised frame lacks its stamp.
+    pub const fn lacks_stamp(&self) -> bool {
+        self.lacks_stamp
     }
 
     /// Index of the last promised entry.
@@ -194,6 +201,7 @@ impl ShadowLog {
                 // The next segment continues from the position before the seal.
                 Step::Complete(frame) if matches!(frame.records[..], [Record::Sealed { .. }]) => return None,
                 Step::Complete(frame) => {
+                    self.lacks_stamp = !frame.written;
                     for record in frame.records {
                         self.take_record(record, report);
                     }
