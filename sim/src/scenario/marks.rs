@@ -110,7 +110,7 @@ marks! {
     MembersChanged = "members_changed": "A node began to act by other members.",
     TwoSetsOfVoters = "two_sets_of_voters": "Several voters changed at once, and both sets had to agree.",
     SnapshotTaken = "snapshot_taken": "A node wrote a snapshot of its state machine.",
-    SnapshotDropped = "snapshot_dropped": "A node gave up a snapshot because a disk operation failed or its bytes were damaged.",
+    SnapshotDropped = "snapshot_dropped": "A node gave up a snapshot because of its disk or its state machine.",
     LogPurged = "log_purged": "A node removed the head of its log.",
     LogReplaced = "log_replaced": "A follower replaced its log by its leader's snapshot.",
     DamageMended = "damage_mended": "A node got the payload of a damaged entry from another member, and wrote it to its disk.",
