@@ -35,7 +35,8 @@ pub(in crate::run) struct ShadowLog {
     hard: HardState,
     /// The snapshots by which the node has replaced its log in memory, with the hash of the log up to each.
     replacements: Vec<(LogId, u64)>,
-    lacks_stamp: bool,
+    /// A reader before the last frame, and the frame's length, if a sector of it lacks its stamp.
+    unstamped: Option<(Reader, usize)>,
     buffer: Vec<u8>,
 }
 
@@ -56,14 +57,14 @@ impl ShadowLog {
             earlier: SharedVec::default(),
             hard: HardState::default(),
             replacements: Vec::new(),
-            lacks_stamp: false,
+            unstamped: None,
             buffer: Vec::new(),
         }
     }
 
     /// Returns whether a sector of the last promised frame lacks its stamp.
     pub const fn lacks_stamp(&self) -> bool {
-        self.lacks_stamp
+        self.unstamped.is_some()
     }
 
     /// Index of the last promised entry.
@@ -87,6 +88,15 @@ impl ShadowLog {
             Some(_) => self.read_again(disk, report),
             None => self.go_on(0, disk, report),
         }
+        self.look_for_stamps(disk);
+    }
+
+    /// Reads a last frame without stamps again. A power loss may have kept them from a write that was never synced.
+    fn look_for_stamps(&mut self, disk: &Disk) {
+        let Some(((mut reader, len), at)) = self.unstamped.zip(self.at.as_ref()) else { return };
+        let mut bytes = vec![0; len];
+        let len = disk.promised(&at.file).map_or(0, |content| content.read(reader.offset(), &mut bytes));
+        self.unstamped.take_if(|_| matches!(reader.check(&bytes[..len]), Step::Complete(frame) if frame.written));
     }
 
     /// Continues in the segment that was synced, if it is a later one. Its header nearly always names the current
@@ -197,11 +207,12 @@ impl ShadowLog {
             if rest.first() == Some(&0) {
                 return None; // The common end: no frame begins with a zero, and reserved space holds nothing else.
             }
+            let before = reader;
             match reader.check(rest) {
                 // The next segment continues from the position before the seal.
                 Step::Complete(frame) if matches!(frame.records[..], [Record::Sealed { .. }]) => return None,
                 Step::Complete(frame) => {
-                    self.lacks_stamp = !frame.written;
+                    self.unstamped = (!frame.written).then(|| (before, usize::try_from(frame.len).unwrap_or_default()));
                     for record in frame.records {
                         self.take_record(record, report);
                     }
