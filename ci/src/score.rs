@@ -182,6 +182,14 @@ mod tests {
     }
 
     #[test]
+    fn an_audit_is_no_code_of_the_engine() {
+        let list = ["Lanes::audit", "Lanes::push"]
+            .map(|item| json!({"id": item, "file": "raft/src/server/lanes.rs", "line": 4, "mutator": "m", "item_path": item}));
+        let mutants = sample(&json!(list).to_string(), "", |_| Ok(String::new())).expect("a list");
+        assert_eq!(mutants.into_iter().map(|mutant| mutant.id).collect::<Vec<_>>(), ["Lanes::push"]);
+    }
+
+    #[test]
     fn what_is_no_report_is_refused() {
         assert!(judge(&mut Vec::new(), "[]", Fate::Storm).is_err_and(|error| error.contains("expected a report")));
         assert!(sample("{}", "", |_| Ok(String::new())).is_err_and(|error| error.contains("no list of mutants")));

@@ -88,7 +88,7 @@ struct Host<M: StateMachine + Send + 'static> {
     id: NodeId,
     config: NodeConfig<M>,
     status: Status,
-    /// True if this boot runs the first release's network format.
+    /// True if this boot runs an older release's network format.
     is_older: bool,
     boot: BootNumber,
     clock_offset_ns: u64,
