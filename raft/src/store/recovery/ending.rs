@@ -14,11 +14,12 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use super::backup::{Backup, Says};
+use super::last_frame::{LastFrame, State};
 use super::tail::{Suspect, Tail};
 use super::{Next, Recovery, RecoveryPhase};
 use crate::entry::Persist;
 use crate::process::DiskOp;
-use crate::store::format::{Cursor, SegmentId};
+use crate::store::format::SegmentId;
 use crate::store::places::Place;
 use crate::store::reader::Step;
 use crate::store::segments::{self, zeros};
@@ -65,8 +66,8 @@ impl Recovery {
         if self.options.bug == Some(crate::mutants::Mutant::D06) {
             return false;
         }
-        let Some((last, boot)) = self.last_frame.zip(tail.written_by) else { return false };
-        self.backups.iter().any(|backup| backup.erases(&last.cursor, boot))
+        let Some((last, boot)) = self.last_frame.as_ref().zip(tail.written_by) else { return false };
+        self.backups.iter().any(|backup| backup.erases(&last.place.cursor, boot))
     }
 
     pub(super) fn read_backup(&mut self, tail: Tail, at: usize, asked: u64, bytes: &Bytes) -> Result<Next, StoreError> {
@@ -99,17 +100,18 @@ impl Recovery {
         }
         self.torn_end = tail.end;
         self.torn_bytes = tail.end.saturating_sub(self.reader.offset());
-        if self.needs_witness {
-            self.add_witness();
+        match &mut self.last_frame {
+            Some(LastFrame { state: State::NeedsWitness, .. }) => self.add_witness(),
+            Some(LastFrame { state: State::Damaged, .. }) | None => {}
+            Some(last) => last.restore_stamps(),
         }
-        self.restore_stamps();
         #[cfg(feature = "mutants")]
         if self.options.bug == Some(crate::mutants::Mutant::D19) {
             let ops = self.changes();
             return Ok(self.repair(ops));
         }
-        let ops = match self.last_frame {
-            Some(place) => self.renew_end(place),
+        let ops = match &self.last_frame {
+            Some(last) => self.renew_end(last),
             None => self.renew_segment(),
         };
         Ok(self.repair(ops))
@@ -142,7 +144,7 @@ impl Recovery {
             }
             Step::Invalid(_) | Step::Incomplete { .. } => unreachable!("a backup holds a frame"),
         }
-        (self.last_bytes, self.is_missing) = (bytes, true);
+        self.last_frame = self.last_frame.take().map(|last| LastFrame::missing(last.place, bytes));
         Ok(true)
     }
 
@@ -154,35 +156,24 @@ impl Recovery {
         let bytes = FrameWriter::default().encode(&mut self.reader.cursor(), self.last_io, state.iter());
         let is_read = matches!(self.reader.next(&bytes), Step::Complete(_));
         assert!(is_read, "what was just encoded is intact");
-        self.last_frame = Some(Place { segment: self.chain[self.at].1.segment, cursor, len: bytes.len() as u64 });
-        (self.last_bytes, self.is_missing) = (bytes, true);
-    }
-
-    /// Gives an intact last frame its stamps before it is written again. A write that was torn in its padding leaves a whole
-    /// frame without one. The node may acknowledge that frame, and one flipped bit would then make it look torn.
-    fn restore_stamps(&mut self) {
-        if let Some(place) = self.last_frame.filter(|_| !self.is_damaged) {
-            let mut frame = self.last_bytes.to_vec();
-            place.cursor.restamp(&mut frame);
-            self.lacks_stamps = self.last_bytes != frame;
-            self.last_bytes = frame.into();
-        }
+        let place = Place { segment: self.chain[self.at].1.segment, cursor, len: bytes.len() as u64 };
+        self.last_frame = Some(LastFrame::missing(place, bytes));
     }
 
     /// The operations that change the content of the folder. They would be enough if no sync had ever failed.
     pub(super) fn changes(&self) -> VecDeque<DiskOp> {
         let file = || self.listed_now().file.clone();
         // A backup may be removed once its frame is durable elsewhere.
-        let kept = if self.is_missing { &self.backups[..] } else { &[] };
+        let is_missing = matches!(self.last_frame, Some(LastFrame { state: State::Missing, .. }));
+        let kept = if is_missing { &self.backups[..] } else { &[] };
         let mut ops = self.removals(kept);
         ops.extend(self.folder.aside.iter().copied().map(bring_back));
         // This comes first, because a seal must not be durable before the name of the segment that it refers to.
         ops.push_back(DiskOp::SyncDir);
-        if self.last_frame.is_none() {
-            ops.extend(self.seal());
-        }
-        if let Some(place) = self.last_frame.filter(|_| self.is_missing || self.lacks_stamps) {
-            ops.push_back(DiskOp::WriteSync { file: file(), offset: place.cursor.offset, bytes: self.last_bytes.clone() });
+        match &self.last_frame {
+            None => ops.extend(self.seal()),
+            Some(last @ LastFrame { state: State::Missing | State::Unstamped, .. }) => ops.push_back(last.write_sync(file())),
+            Some(_) => {}
         }
         ops.extend(self.zeros_to(self.torn_end));
         ops.push_back(DiskOp::Sync { file: file() });
@@ -201,9 +192,9 @@ impl Recovery {
     }
 
     /// Writes the last frame again, and zeros behind it.
-    fn renew_end(&self, place: Place) -> VecDeque<DiskOp> {
+    fn renew_end(&self, last: &LastFrame) -> VecDeque<DiskOp> {
         let (listed, header) = (self.listed_now(), &self.chain[self.at].1);
-        let (Cursor { offset, .. }, bytes) = (place.cursor, || self.last_bytes.clone());
+        let (place, offset, bytes) = (last.place, last.place.cursor.offset, || last.bytes.clone());
         let file = || listed.file.clone();
         // Zeros in the page cache may hide other data. The backups tell how far earlier recoveries began to write zeros.
         // One sector is always in doubt, because a failed batch is erased by its first sector.
@@ -217,15 +208,15 @@ impl Recovery {
         ops.extend(backup.make(id, header));
         ops.extend(self.renew_snapshots());
         ops.push_back(DiskOp::SyncDir);
-        if self.is_missing {
-            ops.push_back(DiskOp::WriteSync { file: file(), offset, bytes: bytes() });
+        if last.state == State::Missing {
+            ops.push_back(last.write_sync(file()));
         }
         let zeros = self.zeros_to(zeros_to);
         if !zeros.is_empty() {
             ops.extend(zeros.into_iter().chain([DiskOp::Sync { file: file() }]));
         }
         // Damaged bytes were read from the disk, so none of them are in doubt. Writing them again would confirm the damage.
-        if !self.is_missing && !self.is_damaged {
+        if matches!(last.state, State::Intact | State::Unstamped) {
             // A plain write goes through the page cache, whose pages are in doubt.
             ops.extend([DiskOp::Write { file: file(), offset, bytes: bytes() }, DiskOp::Sync { file: file() }]);
         }

@@ -109,6 +109,8 @@ mod ending;
 
 mod folder;
 
+mod last_frame;
+
 mod pieces;
 
 mod dry_run;
@@ -124,6 +126,7 @@ use self::backup::Backup;
 pub use self::dry_run::{DryRun, Forecast};
 use self::ending::BACKUP_BYTES_MIN;
 use self::folder::{Folder, Listed};
+use self::last_frame::LastFrame;
 use self::pieces::{Piece, Pieces};
 use self::tail::{Says, Suspect, Tail};
 use super::format::{Cursor, FileHeader, FrameHeader, HeaderFault, SECTOR_BYTES, SegmentId, VERSION};
@@ -163,18 +166,7 @@ pub struct Recovery {
     /// The last id that the replayed frames cover.
     last_io: IoId,
     pieces: Pieces,
-    /// The place of the last replayed frame, if it lies in the segment that is being read.
-    last_frame: Option<Place>,
-    /// True if a payload in that frame is damaged.
-    is_damaged: bool,
-    /// True if only the data behind that frame proves that it was synced.
-    needs_witness: bool,
-    /// The bytes of that frame, if it lies in the newest segment.
-    last_bytes: Bytes,
-    /// True if the segment lacks these bytes, so that they must be written.
-    is_missing: bool,
-    /// True if the frame was read without some of the stamps that these bytes have.
-    lacks_stamps: bool,
+    last_frame: Option<LastFrame>,
     backups: Vec<Backup>,
     /// True if every file that may be a backup was examined.
     knows_backups: bool,
@@ -279,11 +271,6 @@ impl Recovery {
             last_io: IoId::default(),
             pieces: Pieces::new(options.piece_bytes),
             last_frame: None,
-            is_damaged: false,
-            needs_witness: false,
-            last_bytes: Bytes::new(),
-            is_missing: false,
-            lacks_stamps: false,
             backups: Vec::new(),
             knows_backups: false,
             is_last: None,
@@ -493,15 +480,16 @@ impl Recovery {
                 }
             }
             let is_newest = self.next_header().is_none();
+            let kept = self.last_frame.as_mut().filter(|_| is_newest);
             if held.is_empty() {
                 let frame_bytes = usize::try_from(self.reader.offset() - cursor.offset).expect("it lay in memory");
                 let (frame, rest) = bytes.split_at(frame_bytes);
-                if is_newest {
-                    self.last_bytes = piece.slice_ref(frame);
+                if let Some(last) = kept {
+                    last.bytes = piece.slice_ref(frame);
                 }
                 bytes = rest;
-            } else if is_newest {
-                self.last_bytes = mem::take(&mut held).into();
+            } else if let Some(last) = kept {
+                last.bytes = mem::take(&mut held).into();
             } else {
                 held.clear();
             }
@@ -521,16 +509,13 @@ impl Recovery {
             return Err(error);
         }
         let offset = frame.offset;
-        self.is_missing = false;
-        self.is_damaged = frame.damaged > 0;
-        self.needs_witness = self.is_damaged && !frame.written;
         self.last_io = frame.header.io;
         self.pieces.note(&frame);
         let closed = &mut self.closed;
         let FrameHeader { sequence, chain, .. } = frame.header;
         let cursor = Cursor { seed: self.reader.cursor().seed, offset, chain, sequence };
         let place = Place { segment: self.chain[self.at].1.segment, cursor, len: frame.len };
-        self.last_frame = Some(place);
+        self.last_frame = Some(LastFrame::read(place, &frame));
         let replayed = self.replay.take(frame, place, |last| closed.truncate(last));
         replayed.map_err(|fault| self.damaged(offset, fault))
     }
@@ -545,7 +530,6 @@ impl Recovery {
         self.before = Some((file, self.reader.cursor()));
         self.bytes_behind = self.bytes_behind.saturating_sub(self.listed_now().bytes);
         self.at += 1;
-        self.needs_witness = false; // the next segment proves that the frame was synced
         self.begin_segment()
     }
 
