@@ -352,13 +352,16 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
             self.violation = self.audit_rest();
         }
         (0..self.hosts.len()).for_each(|at| self.audit_counters(at));
+        let is_tight = self.driver.is_some_and(|driver| driver.is_tight);
         if self.is_at_rest && self.violation.is_none() {
-            let is_tight = self.driver.is_some_and(|driver| driver.is_tight);
             self.violation =
                 self.audit_names().or_else(|| if is_tight { self.audit_halt().or_else(|| self.audit_defences()) } else { None });
         }
         self.hosts.iter().for_each(|host| drop(lock(&host.server).take()));
-        self.violation.take().or_else(|| self.cluster.as_ref().and_then(|_| mocks::judge(self.boot_key).err()))
+        let found = self.violation.take();
+        let of_client = || self.cluster.as_ref().and_then(|_| mocks::judge_client(self.boot_key).err());
+        let of_servers = || if is_tight { mocks::judge_servers(self.boot_key).err() } else { None };
+        found.or_else(of_client).or_else(of_servers)
     }
 
     fn now(&self) -> u64 {

@@ -1,17 +1,55 @@
 //! Mock members that share one table of sessions. They answer as real members may, and note the commands that take effect.
-//!
-//! Not here: their connections ([`super::env`]).
 
-use bytes::Bytes;
+use std::sync::{Arc, Mutex};
+
+use bytes::{Bytes, BytesMut};
+use madsim::time::sleep;
 use squall_raft::applier::session::{Admission, Sessions};
 use squall_raft::config::Limits;
+use squall_raft::membership::{Change, Configuration};
 use squall_raft::node::request::{Refused, Reply, Request};
-use squall_raft::types::{LogIndex, NodeId, SessionId};
+use squall_raft::server::codec::{self, Incoming, Receiver};
+use squall_raft::server::wire::Hello;
+use squall_raft::types::{LogIndex, NodeId, Peer, SessionId};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 
+use super::super::shared::lock;
+use super::env::{STEP, address};
 use crate::entropy::v1::mix;
 
-/// The number of members.
+/// The number of members at first.
 pub(super) const MEMBERS: u64 = 5;
+
+/// The member that joins later. It is never down.
+pub(super) const NEWCOMER: NodeId = NodeId(3 * MEMBERS);
+
+/// Serves a connection to a member until either side hangs up.
+pub(super) async fn serve(cluster: Arc<Mutex<MockCluster>>, member: NodeId, mut stream: DuplexStream) -> Option<()> {
+    let limits = codec::Limits::default();
+    let (mut receiver, mut due, mut late) = (Receiver::new(limits), BytesMut::new(), BytesMut::new());
+    while stream.read_buf(receiver.buffer()).await.ok()? > 0 {
+        sleep(STEP).await;
+        while let Some(incoming) = receiver.next().ok()? {
+            match incoming {
+                Incoming::Hello(hello) => {
+                    codec::encode_welcome(&Hello { from: Some(Peer { node: member, ..Peer::default() }), ..hello }, &mut due);
+                }
+                Incoming::Request { id, request } => match lock(&cluster).react(member, request) {
+                    Reaction::Answer(reply) => {
+                        codec::encode_reply(id, &reply, &limits, &mut due).ok()?;
+                        due.unsplit(late.split());
+                    }
+                    Reaction::LateAnswer(reply) => codec::encode_reply(id, &reply, &limits, &mut late).ok()?,
+                    Reaction::Silence => {}
+                    Reaction::HangUp => return None,
+                },
+                _ => codec::encode_ping(&mut due),
+            }
+        }
+        stream.write_all_buf(&mut due).await.ok()?;
+    }
+    None
+}
 
 /// The way in which the members behave.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,7 +65,7 @@ pub(super) enum Weather {
 }
 
 /// A member's reaction to a request.
-pub(super) enum Reaction {
+enum Reaction {
     Answer(Reply),
     /// The answer leaves behind that to the next request.
     LateAnswer(Reply),
@@ -45,6 +83,9 @@ pub(super) struct MockCluster {
     /// The commands that took effect, in order.
     pub effects: Vec<Bytes>,
     leader: NodeId,
+    /// The members, once the newcomer is one of them.
+    members: Option<Configuration>,
+    was_asked_for_members: bool,
     sessions: Sessions,
     index: LogIndex,
     /// Requests that a former leader has taken. They take effect later.
@@ -61,6 +102,8 @@ impl MockCluster {
             asked: Vec::new(),
             effects: Vec::new(),
             leader: NodeId(0),
+            members: None,
+            was_asked_for_members: false,
             sessions: Sessions::new(&Limits::default()),
             index: LogIndex(0),
             uncommitted: Vec::new(),
@@ -72,7 +115,7 @@ impl MockCluster {
     }
 
     /// Draws 64 bits.
-    pub fn draw(&mut self) -> u64 {
+    fn draw(&mut self) -> u64 {
         self.draws += 1;
         mix(self.key, self.draws, 0, 0, 0)
     }
@@ -92,8 +135,20 @@ impl MockCluster {
         }
     }
 
-    pub fn react(&mut self, member: NodeId, request: Request) -> Reaction {
+    /// Lets the newcomer join and lead. The first address of its name belongs to the former leader.
+    pub fn admit_newcomer(&mut self) {
+        let name = format!("member{}.{}", self.leader, address(NEWCOMER));
+        let before = Configuration::of_voters((1..=MEMBERS).map(NodeId)).expect("voters");
+        self.members = Some(Change::default().voter(NEWCOMER).at(NEWCOMER, name).apply_to(&before).expect("a valid change"));
+        self.leader = NEWCOMER;
+    }
+
+    fn react(&mut self, member: NodeId, request: Request) -> Reaction {
         self.asked.push(member);
+        if let (Request::Members, Some(members)) = (&request, self.members.clone()) {
+            let is_lost = !std::mem::replace(&mut self.was_asked_for_members, true);
+            return if is_lost { Reaction::Silence } else { Reaction::Answer(Reply::Members { since: self.index, members }) };
+        }
         let refuse = |why| Reaction::Answer(Reply::Refused(why));
         let serves = member == self.leader || matches!(request, Request::FollowerQuery { .. } | Request::LocalQuery { .. });
         match self.weather {
