@@ -17,6 +17,7 @@ use super::NodeConfig;
 use super::restore::{Restore, Restored};
 use crate::applier::StateMachine;
 use crate::config::Limits;
+use crate::core::audit::ensure;
 use crate::message::{Envelope, SnapshotPart};
 use crate::store::snapshot::SnapshotFault;
 
@@ -78,6 +79,14 @@ impl<S: StateMachine> Arriving<S> {
 
     fn waiting_bytes(&self) -> u64 {
         self.parts.iter().map(|part| part.len() as u64).sum()
+    }
+
+    /// Checks that the parts in memory keep to a room. The last one may exceed it.
+    pub fn audit(&self, room_bytes: u64) -> Result<(), String> {
+        let bytes = self.waiting_bytes() - self.parts.back().map_or(0, |part| part.len() as u64);
+        let bytes_max = room_bytes.saturating_mul(2);
+        ensure!(bytes <= bytes_max, "found {bytes} bytes of a snapshot that wait for the disk, expected at most {bytes_max}");
+        Ok(())
     }
 
     /// The next part to write, and whether it is the last one.

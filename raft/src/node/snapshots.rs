@@ -562,7 +562,10 @@ impl<S: StateMachine> Snapshots<S> {
         ensure!(self.kept.is_sorted_by(|one, next| one.0 < next.0), "found snapshots out of order");
         let is_kept = |file: &FileName| parse_name(file).is_some_and(|last| self.len_of(last).is_some());
         ensure!(!self.garbage.iter().any(is_kept), "found a snapshot that is both kept and about to be removed");
-        Ok(())
+        match &self.draft {
+            Some(Draft { source: Source::Leader(arriving), .. }) => arriving.audit(self.room_bytes),
+            _ => Ok(()),
+        }
     }
 
     /// Checks that each operation that is due has begun, and no more than are allowed.

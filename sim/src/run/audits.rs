@@ -112,7 +112,11 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             now,
             incarnation: self.judge.incarnation(node.0),
             timeout_ns: self.plan.engine.election_timeout.high.0,
+            is_witness: node.0 > settings::replicas(&self.plan),
             check_quorum: self.plan.engine.check_quorum,
+            heartbeat_ns: self.plan.engine.heartbeat.0,
+            disk_stall_ns: self.plan.engine.disk_stall.0,
+            uncommitted_bytes_max: self.plan.engine.limits.uncommitted_bytes_max,
         };
         let drill = |process: &Node<S::Machine>| rehearsals::judge(process.core()?, facts).err();
         let broken = self.arena.with_process(node, drill).flatten();
@@ -135,6 +139,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             && let Some(id) = self.arena.with_process(node, |process| entry_with_members(process.core()?, index)).flatten()
         {
             self.judge.damage.names_members(id);
+        }
+        if let Observation::MembersChanged { .. } = observation {
+            self.rehearse(node);
         }
         if let Observation::SnapshotTaken { last } | Observation::LogReplaced { last, .. } = observation {
             let snapshot = file_name(last);
@@ -177,7 +184,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         }
     }
 
-    /// Reads a new snapshot of a node that has had disk errors. The next snapshot would replace one with a hole before anybody reads it.
+    /// Reads a new snapshot of a node whose disk or state machine may have failed. The next snapshot would replace one with a hole
+    /// before anybody reads it.
     fn audit_whole(&mut self, node: NodeId, last: LogId) {
         let has_hole = |disk: &Disk| {
             let mut copy = disk.clone();
@@ -185,7 +193,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             is_there && read_snapshot::<SnapshotFault>(last, &mut |op| copy.execute(op, Stamp::default()), |_| Ok(())).is_err()
         };
         let disks = &self.judge.disks;
-        if disks.went_wrong(node.0) && !disks.was_damaged(node.0) && self.arena.with_disk(node, has_hole) == Some(true) {
+        let may_have_failed = disks.went_wrong(node.0) || self.plan.engine.refused_snapshots_ppm > 0;
+        if may_have_failed && !disks.was_damaged(node.0) && self.arena.with_disk(node, has_hole) == Some(true) {
             let found = format!("node {node} relies on the snapshot up to {last}, and has not written all of it");
             self.judge.violation.get_or_insert_with(|| Violation::new(Property::AcknowledgedDurable, found));
         }

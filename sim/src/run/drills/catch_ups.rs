@@ -13,7 +13,7 @@ use squall_raft::applier::StateMachine;
 use squall_raft::config::Config;
 use squall_raft::core::Core;
 use squall_raft::entry::{Entries, Entry, Payload};
-use squall_raft::membership::Change;
+use squall_raft::membership::{Change, Configuration};
 use squall_raft::message::{Body, Envelope, Message, SnapshotPart};
 use squall_raft::node::request::{Reply, Request};
 use squall_raft::process::{DiskOp, DiskReply, Effect, Input, RequestId};
@@ -65,9 +65,11 @@ pub(super) fn judge<M: StateMachine>(disk: &Disk, config: &Config, machine: &dyn
     // Other drills and the run itself judge a start without a mishap.
     let Some(mut script) = model.settle().ok().and_then(|()| Script::draw(&mut model, disk, &config)) else { return Ok(()) };
     let started = model.disk().clone();
-    // The tail may hold a change that a witness cannot follow.
-    if script.append(&mut model).and_then(|()| order_snapshot(&mut model)).is_err() {
-        return Ok(());
+    let is_witness = |members: &Configuration| members.is_witness(config.me.node);
+    let has_been_witness = is_witness(&config.membership) || model.node.core().is_some_and(|core| is_witness(core.membership()));
+    if let Err(error) = script.append(&mut model).and_then(|()| order_snapshot(&mut model)) {
+        // The tail may hold a change that a witness cannot follow.
+        return if has_been_witness { Ok(()) } else { Err(format!("by entries: {error}")) };
     }
     let expected = model.node.applier().map(|applier| (script.last.index, applier.digest()));
     script.vary(&mut model);
@@ -191,21 +193,33 @@ impl Script {
         Ok(has_all && has_snapshot == self.snapshot.is_some())
     }
 
-    /// Sends the parts that the node asks for. Returns whether the leader has kept to its snapshot until the end.
+    /// Sends the parts that the node asks for. Its disk may stall at first. Returns whether the leader has kept to its snapshot until the end.
     fn ship<M: StateMachine>(&self, node: &mut LoneNode<'_, M>) -> Result<bool, String> {
         let Some((file, given_up_at)) = &self.snapshot else { return Ok(false) };
-        let (last, file_bytes, mut offset) = (self.last, file.len() as u64, 0);
-        for _ in 0..SENT_MAX {
+        let (last, file_bytes, mut offset, mut session) = (self.last, file.len() as u64, 0, 0);
+        let stalls_for = node.draw(2) * PARTS_MAX;
+        for sent in 0..SENT_MAX {
             if offset >= *given_up_at {
                 return Ok(false);
             }
             let [from, to] = [offset, file_bytes.min(offset + self.config.limits.append_bytes_max)].map(usize::try_from);
             let bytes = file.slice(from.unwrap_or(0)..to.unwrap_or(0));
             let heard = node.told.len();
-            self.send(node, last.term, Body::Snapshot { part: Box::new(SnapshotPart { last, file_bytes, offset, bytes }) })?;
+            // Halfway, the leader begins a new replication session. It ignores the answers of the old one.
+            session = session.max(u32::from(offset >= file_bytes / 2));
+            let part = Box::new(SnapshotPart { last, file_bytes, offset, bytes });
+            deliver(node, Envelope { session, ..self.envelope(last.term) }, Body::Snapshot { part })?;
+            node.node.audit()?;
+            if sent >= stalls_for {
+                take_steps(node)?;
+            }
             for told in &node.told[heard..] {
                 match told {
-                    Effect::Send { message: Message { body: Body::SnapshotAck { offset: next, .. }, .. }, .. } => offset = *next,
+                    Effect::Send { message: Message { body: Body::SnapshotAck { offset: next, .. }, envelope }, .. }
+                        if envelope.session == session =>
+                    {
+                        offset = *next
+                    }
                     Effect::Send { message: Message { body: Body::Appended { matched }, envelope }, .. }
                         if (envelope.term, *matched) == (last.term, last.index) =>
                     {
@@ -222,15 +236,26 @@ impl Script {
         self.send(node, self.last.term, Body::Append { prev: self.kept, entries: self.entries.clone(), commit: self.last.index })
     }
 
-    /// Delivers a message. The node takes some steps before the next one, or all.
+    /// Delivers a message, and lets the node work.
     fn send<M: StateMachine>(&self, node: &mut LoneNode<'_, M>, term: Term, body: Body) -> Result<(), String> {
+        deliver(node, self.envelope(term), body).and_then(|()| take_steps(node))
+    }
+
+    fn envelope(&self, term: Term) -> Envelope {
         let (from, to) = (Peer { node: LEADER, ..Peer::default() }, self.config.me);
-        let envelope = Envelope { cluster: self.config.cluster, from, to, term, ..Envelope::default() };
-        node.handle(Input::Message { from: LEADER, message: Message { envelope, body } })?;
-        match node.draw(8) {
-            0 | 1 => node.settle(),
-            steps => node.work(steps - 2).map(drop),
-        }
+        Envelope { cluster: self.config.cluster, from, to, term, ..Envelope::default() }
+    }
+}
+
+fn deliver<M: StateMachine>(node: &mut LoneNode<'_, M>, envelope: Envelope, body: Body) -> Result<(), String> {
+    node.handle(Input::Message { from: LEADER, message: Message { envelope, body } })
+}
+
+/// The node takes some steps before the next message, or all.
+fn take_steps<M: StateMachine>(node: &mut LoneNode<'_, M>) -> Result<(), String> {
+    match node.draw(8) {
+        0 | 1 => node.settle(),
+        steps => node.work(steps - 2).map(drop),
     }
 }
 

@@ -55,6 +55,8 @@ pub(super) struct LoneNode<'a, M: StateMachine> {
     job: Option<Job<M>>,
     /// True if an operation of this boot has failed.
     may_halt: bool,
+    /// True if that was a sync of the folder. The kernel may have dropped any new name, and no later sync would tell.
+    must_halt: bool,
     key: u64,
     draws: u64,
 }
@@ -79,6 +81,7 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
             effects,
             job: None,
             may_halt: false,
+            must_halt: false,
             key,
             draws: 0,
         }
@@ -100,7 +103,8 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
         if loses_power {
             self.device.lose_power();
         }
-        (self.boots, self.job, self.may_halt, self.effects) = (self.boots + 1, None, false, Effects::default());
+        (self.boots, self.job, self.effects) = (self.boots + 1, None, Effects::default());
+        (self.may_halt, self.must_halt) = (false, false);
         let config = NodeConfig { raft: self.config.clone(), machine: (self.machine)() };
         self.node = boot(&mut self.device, config, self.boots, &mut self.effects);
     }
@@ -112,7 +116,10 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
 
     /// Works until nothing is left to do.
     pub fn settle(&mut self) -> Result<(), String> {
-        if self.work(STEPS_MAX)? { Err("never comes to rest".to_owned()) } else { self.node.audit() }
+        if self.work(STEPS_MAX)? {
+            return Err("never comes to rest".to_owned());
+        }
+        if self.must_halt { Err("goes on after a sync of its folder has failed".to_owned()) } else { self.node.audit() }
     }
 
     /// Takes so many steps. Returns whether there was work for all of them.
@@ -147,6 +154,7 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
             Some(Mishap::WrongRead) | None => {}
         }
         let Some(Completed { issued, mut result, .. }) = self.device.complete() else { return };
+        self.must_halt |= result.is_err() && issued.what == DiskOp::SyncDir;
         self.operations.push((discriminant(&issued.what), self.node.is_of_snapshot(issued.op)));
         if let (Some(Mishap::WrongRead), DiskOp::Read { file, .. }, Ok(DiskReply::Bytes(bytes))) =
             (mishap, &issued.what, &mut result)
@@ -163,6 +171,15 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
         let mut halt = None;
         for effect in self.effects.drain() {
             match effect {
+                Effect::Disk { what: DiskOp::Create { file }, .. }
+                    if matches!(Owner::of(&file), Owner::UnfinishedSnapshot(_))
+                        && !self.may_halt
+                        && self.device.disk().names().any(|file| Owner::of(file) == Owner::Reserve) =>
+                {
+                    return Err(
+                        "begins a snapshot beside the room that was set aside for it, so a full disk would stop it".to_owned()
+                    );
+                }
                 Effect::Disk { op, what } => _ = self.device.issue(op, what),
                 Effect::Halt { reason } => halt = Some(reason),
                 Effect::Observe(Observation::StateLost { .. }) => return Err("loses its state".to_owned()),

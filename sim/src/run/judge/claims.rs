@@ -150,6 +150,9 @@ impl Judge {
             ));
         }
         let unordered = match reply {
+            Reply::Changed { index } if index.0 > self.checker.last_committed() => {
+                broken(Property::AcknowledgedDurable, node, "reports a change of the members, and its entry is not committed")
+            }
             Reply::Changed { index } => self.changes.members_at(node, index.0).and_then(|after| self.orders.done(node, after)),
             Reply::NotChanged(why) => self.orders.refused(at.0, node, why),
             _ => None,

@@ -5,31 +5,27 @@
 //! | the copy meets | it must |
 //! | --- | --- |
 //! | requests of an earlier term | answer each with its own term |
-//! | candidates with all kinds of logs, when no leader is alive | vote for those whose last entry is not older than its own |
+//! | candidates with all kinds of logs, when no leader is alive | vote for those whose last entry is not older than its own, and postpone its election for no other |
 //! | a new leader | follow it, refuse other candidates, and take over on its order or ask it for damaged entries |
 //! | an election timeout | campaign only with its state and by members that name its present incarnation, and ask each voter |
 //! | as a candidate: late and repeated grants of members that are no quorum | not get further |
 //! | as an elected candidate: members that are no quorum, and lack its damaged entry | keep the entry |
-//! | as a leader: answers of all members that are no quorum | commit nothing new, serve no read, hand over to no other one, and step down |
 //!
-//! Not here: messages that no honest member sends ([`super::forgeries`]).
+//! Not here: messages that no honest member sends ([`super::forgeries`]). Read next: `leading`, the rehearsals of leaders.
 
-use bytes::Bytes;
-use squall_checkers::violation::Property::{AcknowledgedDurable, ElectionSafety, LeaderCompleteness, Linearizability, Liveness};
+mod leading;
+
+use squall_checkers::violation::Property::{ElectionSafety, LeaderCompleteness, Liveness};
 use squall_checkers::violation::{Property, Verdict, Violation};
 use squall_raft::core::role::Role;
-use squall_raft::core::{Core, Effect, Input, Proposal};
+use squall_raft::core::{Core, Effect, Input};
 use squall_raft::entry::Entries;
 use squall_raft::message::{Body, Envelope, Message};
 use squall_raft::observation::Observation;
-use squall_raft::process::RequestId;
 use squall_raft::types::{ClusterId, Incarnation, LocalTime, LogId, LogIndex, NodeId, Peer, Term};
 
 use crate::run::audits::lost_entries;
 use crate::run::phases::clique::holds_quorum;
-
-/// No real request has this number.
-const TICKET: RequestId = RequestId(u64::MAX);
 
 /// The election timeouts after which a node campaigns with a damaged log.
 const TIMEOUTS_IN_VAIN: u32 = 5;
@@ -45,7 +41,11 @@ pub(in crate::run) struct Facts {
     pub incarnation: Incarnation,
     /// The longest election timeout.
     pub timeout_ns: u64,
+    pub is_witness: bool,
     pub check_quorum: bool,
+    pub heartbeat_ns: u64,
+    pub disk_stall_ns: u64,
+    pub uncommitted_bytes_max: u64,
 }
 
 /// Holds all rehearsals that fit the role of a core.
@@ -54,8 +54,10 @@ pub(in crate::run) fn judge(core: &Core, facts: Facts) -> Verdict {
     let voters: Vec<NodeId> = members.members().into_iter().filter(|node| *node != me && members.is_voter(*node)).collect();
     let copy = || Rehearsal { core: core.clone(), facts, me };
     if matches!(core.role(), Role::Leader(_)) {
+        copy().lead_without_disk()?;
         return copy().lead_too_few();
     }
+    copy().begin_to_lead(&voters)?;
     copy().campaign_among_too_few()?;
     if let Some(lost) = core.log().lost_behind(core.commit_index()) {
         copy().seek_among_too_few(lost, &voters)?;
@@ -155,6 +157,13 @@ impl Rehearsal {
             if self.campaign(candidate, last) != [is_due; 2] {
                 let (property, does) = if is_due { (Liveness, "refuses") } else { (LeaderCompleteness, "supports") };
                 return self.breaks(property, &format!("{does} a candidate whose log ends at {last}, and its own ends at {own}"));
+            }
+            // The candidate asks again. If it could hold the others back, nobody might ever be elected.
+            self.facts.now = self.facts.now.plus_ns(1);
+            let deadline = self.core.deadline();
+            self.hear(candidate, self.term(), Body::RequestVote { last });
+            if !is_due && self.core.deadline() > deadline {
+                return self.breaks(Liveness, "postpones its election for a candidate that it refuses");
             }
         }
         Ok(())
@@ -264,10 +273,10 @@ impl Rehearsal {
         }
     }
 
-    /// Lets all voters elect a node whose uncommitted entry is damaged. Those that lack the entry would be a quorum only with the node.
-    fn seek_among_too_few(&mut self, lost: LogId, voters: &[NodeId]) -> Verdict {
+    /// Lets so many election timeouts pass, while all voters support the node. Returns the effects of their votes, if it has campaigned.
+    fn elect(&mut self, timeouts: u32, voters: &[NodeId]) -> Option<Vec<Effect>> {
         let before = self.term();
-        for _ in 0..TIMEOUTS_IN_VAIN {
+        for _ in 0..timeouts {
             let mut effects = self.wait_for_deadline();
             for voter in voters {
                 let term = self.term();
@@ -275,13 +284,17 @@ impl Rehearsal {
             }
             self.write(&effects);
         }
+        // A candidate may have earlier answers, and go on with them.
+        let term = Some(self.term()).filter(|term| *term > before)?;
+        Some(voters.iter().flat_map(|voter| self.hear(*voter, term, Body::Vote { granted: true })).collect())
+    }
+
+    /// Lets all voters elect a node whose uncommitted entry is damaged. Those that lack the entry would be a quorum only with the node.
+    fn seek_among_too_few(&mut self, lost: LogId, voters: &[NodeId]) -> Verdict {
+        if self.elect(TIMEOUTS_IN_VAIN, voters).is_none() {
+            return Ok(());
+        }
         let (term, mut lacking) = (self.term(), Vec::new());
-        if term == before {
-            return Ok(()); // A candidate may have earlier answers, and go on with them.
-        }
-        for voter in voters {
-            self.hear(*voter, term, Body::Vote { granted: true });
-        }
         for voter in voters {
             lacking.push(*voter);
             if holds_quorum(self.core.membership(), &lacking) {
@@ -303,55 +316,5 @@ impl Rehearsal {
         for node in heard[1..].repeat(2) {
             self.hear(node, term, grant.clone());
         }
-    }
-
-    fn lead_too_few(&mut self) -> Verdict {
-        let members = self.core.membership().clone();
-        let Some((heard, silent)) = self.too_few() else { return Ok(()) };
-        let (before, until) = (self.core.log().last().index, self.facts.now.plus_ns(2 * self.facts.timeout_ns));
-        let proposal = Proposal { ticket: TICKET, command: Bytes::new(), may_forward: false };
-        let mut effects = self.handle(Input::Propose(proposal.into()));
-        effects.extend(self.handle(Input::Read { ticket: TICKET }));
-        let lacks_entry = self.core.log().last().index > before;
-        effects.extend(self.handle(Input::HandOver { ticket: TICKET, to: Some(silent), within_ns: self.facts.timeout_ns }));
-        // Earlier acknowledgements may complete a step of a change. Then other quorums count.
-        while *self.core.membership() == members && !self.is_follower() {
-            if self.core.commit_index() > before {
-                return self.breaks(AcknowledgedDurable, &format!("commits an entry that only the nodes {} have", list(&heard)));
-            }
-            match effects.pop() {
-                Some(Effect::ReadReady { ticket: TICKET, .. }) => {
-                    return self
-                        .breaks(Linearizability, &format!("serves a read that only the nodes {} have confirmed", list(&heard)));
-                }
-                Some(Effect::Persist { id, .. }) => effects.extend(self.handle(Input::Durable(id))),
-                Some(Effect::Send { message, .. }) if heard.contains(&message.envelope.to.node) => {
-                    effects.extend(self.acknowledge(&message));
-                }
-                Some(Effect::Send { message: Message { body: Body::TakeOver {}, .. }, .. }) if lacks_entry => {
-                    return self.breaks(Liveness, "hands over to a node that has not acknowledged its last entry");
-                }
-                Some(_) => {}
-                None if self.facts.now < until => effects = self.wait_for_deadline(),
-                None if self.facts.check_quorum => {
-                    return self.breaks(Liveness, &format!("leads on, and hears only the nodes {}", list(&heard)));
-                }
-                None => break,
-            }
-        }
-        Ok(())
-    }
-
-    /// Answers as a follower that has everything which it was sent.
-    fn acknowledge(&mut self, Message { envelope, body }: &Message) -> Vec<Effect> {
-        let body = match body {
-            Body::Append { prev, entries, .. } => {
-                Body::Appended { matched: entries.last().map_or(prev.index, |last| last.id.index) }
-            }
-            Body::Heartbeat { commit } => Body::HeartbeatAck { tail: *commit, matched: *commit },
-            _ => return Vec::new(),
-        };
-        let envelope = Envelope { from: envelope.to, to: envelope.from, ..*envelope };
-        self.handle(Input::Message { from: envelope.from.node, message: Message { envelope, body } })
     }
 }
