@@ -218,10 +218,15 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     /// Compares a leader's records with the acknowledgements that it got. Records may begin anew when the members change.
     fn audit_matched(&self, node: NodeId, core: &Core) -> Result<(), String> {
         let Role::Leader(leader) = core.role() else { return Ok(()) };
+        let (pipelines, term, members) = (&self.judge.pipelines, core.hard_state().term.0, core.membership());
         for (follower, progress) in &leader.followers {
-            let (heard, index) = self.judge.acknowledged(node.0, follower.0, core.hard_state().term.0);
-            let is_renewed = core.membership().contains(*follower) && heard < core.membership().incarnation(*follower);
-            let (found, expected) = (progress.matched.0, if is_renewed { 0 } else { index });
+            let expected = match pipelines.acknowledged(node.0, follower.0, term) {
+                // A removed node counts for no quorum. The leader forgets its incarnation with the next purge, and calls it by the first.
+                _ if !members.contains(*follower) => pipelines.acknowledged_by_any(node.0, follower.0, term),
+                (heard, _) if heard < members.incarnation(*follower) => 0,
+                (_, index) => index,
+            };
+            let found = progress.matched.0;
             if found > expected || found < expected && !self.judge.has_regrouped() {
                 return Err(format!("found node {follower} matched at {found}, and it has acknowledged index {expected}"));
             }

@@ -115,13 +115,14 @@ pub struct Judge {
     pub(in crate::run) releases: Releases,
     /// Damaged entries with which nodes have started.
     pub(in crate::run) damage: Damage,
+    /// The appends under way, and the acknowledgements that leaders have heard.
+    pub(in crate::run) pipelines: Pipelines,
     watch: Watch,
     checker: RaftChecker,
     taken: Option<Taken>,
     operators: Operators,
     orders: Orders,
     own_terms: OwnTerms,
-    pipelines: Pipelines,
     reads: Reads,
     commands: Commands,
     sessions: Sessions,
@@ -239,11 +240,6 @@ impl Judge {
             let found = format!("node {node} has a snapshot up to {} that names other members than its log", header.last);
             self.violation.get_or_insert_with(|| Violation::new(Property::ElectionSafety, found));
         }
-    }
-
-    /// The last incarnation of a follower that the leader of a term has heard, and its highest acknowledgement.
-    pub(in crate::run) fn acknowledged(&self, leader: u64, follower: u64, term: u64) -> (Incarnation, u64) {
-        self.pipelines.acknowledged(leader, follower, term)
     }
 
     /// The most sessions that can have been opened so far.

@@ -14,7 +14,7 @@ use crate::plan::Plan;
 
 /// The pipelines between all nodes.
 #[derive(Clone, Debug)]
-pub(super) struct Pipelines {
+pub(in crate::run) struct Pipelines {
     /// For each leader, one for each follower.
     all: Vec<Vec<Pipeline>>,
     appends_max: u64,
@@ -28,6 +28,8 @@ struct Pipeline {
     streams: bool,
     /// The latest term with an acknowledgement, the follower's last incarnation in it, and the highest index of that one.
     acknowledged: (u64, Incarnation, u64),
+    /// The same term, and the highest index of any incarnation in it.
+    acknowledged_by_any: (u64, u64),
     /// The last index and the payload bytes of each append, oldest first.
     under_way: VecDeque<(u64, u64)>,
 }
@@ -75,9 +77,20 @@ impl Pipelines {
 
     /// The last incarnation of a follower that the leader of a term has heard, and its highest acknowledgement.
     pub fn acknowledged(&self, leader: u64, follower: u64, term: u64) -> (Incarnation, u64) {
-        let pipeline = self.all.get(super::position(leader)).and_then(|row| row.get(super::position(follower)));
-        let acknowledged = pipeline.map(|pipeline| pipeline.acknowledged).filter(|(of, ..)| *of == term);
+        let acknowledged = self.of(leader, follower).map(|pipeline| pipeline.acknowledged).filter(|(of, ..)| *of == term);
         acknowledged.map(|(_, incarnation, index)| (incarnation, index)).unwrap_or_default()
+    }
+
+    /// The highest acknowledgement that the leader of a term has heard from any incarnation of a follower.
+    pub fn acknowledged_by_any(&self, leader: u64, follower: u64, term: u64) -> u64 {
+        self.of(leader, follower)
+            .map(|pipeline| pipeline.acknowledged_by_any)
+            .filter(|(of, _)| *of == term)
+            .map_or(0, |(_, index)| index)
+    }
+
+    fn of(&self, leader: u64, follower: u64) -> Option<&Pipeline> {
+        self.all.get(super::position(leader))?.get(super::position(follower))
     }
 
     /// Notes an answer that a leader takes.
@@ -89,6 +102,7 @@ impl Pipelines {
         // An answer that only tells of a later term acknowledges nothing. A leader ignores that of a removed node.
         if matched.0 > 0 {
             pipeline.acknowledged = pipeline.acknowledged.max((term, message.envelope.from.incarnation, matched.0));
+            pipeline.acknowledged_by_any = pipeline.acknowledged_by_any.max((term, matched.0));
         }
         if pipeline.session.0 != term {
             return;
