@@ -67,17 +67,14 @@ impl DryRun {
     }
 
     /// Returns whether no segment was accepted yet. The newest one is checked first.
-    pub(in crate::store) const fn is_at_newest(&self) -> bool {
-        self.recovery.chain.is_empty()
+    pub(in crate::store) fn is_at_newest(&self) -> bool {
+        self.recovery.chain.links().is_empty()
     }
 
     /// Continues after [`StoreError::Cut`] as if the segment had this length, and reads its header again.
     pub(in crate::store) fn go_on_with_length(&mut self, len: u64) -> Result<Result<DiskOp, Forecast>, StoreError> {
-        let Recovery { chain, folder, .. } = &mut self.recovery;
-        // Headers are read newest first, without a gap.
-        let at = chain.last().map_or(folder.segments.len(), |(newer, _)| *newer) - 1;
-        folder.segments[at].bytes = len;
-        let next = self.recovery.ask_for_header(at);
+        self.recovery.folder.newest_segment().bytes = len;
+        let next = self.recovery.ask_for_header();
         self.foretell(next)
     }
 
@@ -96,7 +93,7 @@ impl DryRun {
     }
 
     fn forecast(&self) -> Forecast {
-        let Recovery { replay, folder, chain, .. } = &self.recovery;
+        let Recovery { replay, chain, .. } = &self.recovery;
         Forecast {
             hard_state: replay.hard_state,
             purged: replay.purged,
@@ -105,7 +102,7 @@ impl DryRun {
             entries: replay.count(),
             damaged: replay.damaged().to_vec(),
             frames: replay.frames,
-            segments: chain.iter().map(|(at, _)| folder.segments[*at].file.clone()).collect(),
+            segments: chain.links().iter().map(|link| link.listed.file.clone()).collect(),
             torn_bytes: self.recovery.torn_bytes,
             end: self.recovery.reader.offset(),
             ops: self.recovery.changes().into(),

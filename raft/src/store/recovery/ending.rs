@@ -14,6 +14,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use super::backup::{Backup, Says};
+use super::chain::Link;
 use super::last_frame::{LastFrame, State};
 use super::tail::{Suspect, Tail};
 use super::{Next, Recovery, RecoveryPhase};
@@ -76,7 +77,7 @@ impl Recovery {
         if found != asked {
             return Err(StoreError::ShortRead { file: file.clone(), offset: 0, found, expected: asked });
         }
-        match Backup::read(file, bytes, &self.chain[self.at].1) {
+        match Backup::read(file, bytes, &self.chain.current().header) {
             Says::Needs(needed) => return self.look_for_backup(tail, at, needed),
             Says::Holds(backup) => self.backups.push(backup),
             Says::Nothing => {}
@@ -94,9 +95,8 @@ impl Recovery {
             return Err(StoreError::MissingSegment { file: newest, what: "is followed by", missing });
         }
         if !self.replay.is_complete() {
-            let (oldest, header) = &self.chain[0];
-            let file = self.folder.segments[*oldest].file.clone();
-            return Err(StoreError::MissingSegment { file, what: "follows", missing: header.previous });
+            let Link { listed, header } = &self.chain.links()[0];
+            return Err(StoreError::MissingSegment { file: listed.file.clone(), what: "follows", missing: header.previous });
         }
         self.torn_end = tail.end;
         self.torn_bytes = tail.end.saturating_sub(self.reader.offset());
@@ -156,7 +156,7 @@ impl Recovery {
         let bytes = FrameWriter::default().encode(&mut self.reader.cursor(), self.last_io, state.iter());
         let is_read = matches!(self.reader.next(&bytes), Step::Complete(_));
         assert!(is_read, "what was just encoded is intact");
-        let place = Place { segment: self.chain[self.at].1.segment, cursor, len: bytes.len() as u64 };
+        let place = Place { segment: self.listed_now().segment, cursor, len: bytes.len() as u64 };
         self.last_frame = Some(LastFrame::missing(place, bytes));
     }
 
@@ -183,7 +183,7 @@ impl Recovery {
     /// Makes the newest segment anew, because it holds no frame yet, and seals the one before it again. The seal must not
     /// be durable before the name of the segment that it refers to.
     fn renew_segment(&self) -> VecDeque<DiskOp> {
-        let (listed, header) = (self.listed_now(), &self.chain[self.at].1);
+        let Link { listed, header } = self.chain.current();
         let mut ops = self.removals(&[]);
         ops.extend(self.renew_snapshots());
         ops.extend(segments::make_of(header, &listed.file, listed.bytes));
@@ -193,7 +193,7 @@ impl Recovery {
 
     /// Writes the last frame again, and zeros behind it.
     fn renew_end(&self, last: &LastFrame) -> VecDeque<DiskOp> {
-        let (listed, header) = (self.listed_now(), &self.chain[self.at].1);
+        let Link { listed, header } = self.chain.current();
         let (place, offset, bytes) = (last.place, last.place.cursor.offset, || last.bytes.clone());
         let file = || listed.file.clone();
         // Zeros in the page cache may hide other data. The backups tell how far earlier recoveries began to write zeros.
@@ -250,7 +250,7 @@ impl Recovery {
 
     /// Seals the segment before the newest one.
     fn seal(&self) -> Option<DiskOp> {
-        let next = self.chain[self.at].1.segment.unique;
+        let next = self.listed_now().segment.unique;
         let (file, end) = self.before.as_ref()?;
         let bytes = FrameWriter::default().encode_seal(*end, self.last_io, next);
         Some(DiskOp::WriteSync { file: file.clone(), offset: end.offset, bytes })
@@ -258,8 +258,7 @@ impl Recovery {
 
     /// The removal of all files that a crash has left beside the chain, except the backups in `but`.
     pub(super) fn removals(&self, but: &[Backup]) -> VecDeque<DiskOp> {
-        let oldest = self.chain.first().map_or(0, |(at, _)| *at);
-        let left = self.folder.segments[..oldest].iter().map(|listed| &listed.file);
+        let left = self.folder.segments.iter().map(|listed| &listed.file);
         let unfinished = self.folder.unfinished.iter().map(|(file, _)| file);
         let unfinished = unfinished.filter(|file| but.iter().all(|backup| backup.file != **file));
         left.chain(unfinished).map(|file| DiskOp::Remove { file: file.clone() }).collect()

@@ -18,7 +18,7 @@ pub(super) struct Listed {
 /// A folder's files.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Folder {
-    /// In the order of their creation.
+    /// In the order of their creation. Those of the log move to the [chain](super::chain).
     pub(super) segments: Vec<Listed>,
     /// Names and lengths of the files that never became segments.
     pub(super) unfinished: Vec<(FileName, u64)>,
@@ -72,18 +72,8 @@ impl Folder {
         Ok(folder)
     }
 
-    /// The position of the segment that the one at `at` follows, by its header. `None` if the log begins there or the
-    /// earlier segment is gone.
-    ///
-    /// # Errors
-    /// If another segment lies between the two.
-    pub(super) fn before(&self, at: usize, previous: u64) -> Result<Option<usize>, StoreError> {
-        let Some(before) = at.checked_sub(1) else { return Ok(None) };
-        let (earlier, later) = (&self.segments[before], &self.segments[at]);
-        if earlier.segment.unique > previous {
-            let (file, behind) = (earlier.file.clone(), later.file.clone());
-            return Err(StoreError::StraySegment { file, before: previous, behind });
-        }
-        Ok((earlier.segment.unique == previous).then_some(before))
+    /// The newest of [`Self::segments`]. There must be one.
+    pub(super) fn newest_segment(&mut self) -> &mut Listed {
+        self.segments.last_mut().expect("a header is read only while a segment is left")
     }
 }

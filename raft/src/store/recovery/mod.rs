@@ -18,12 +18,8 @@
 //!
 //! # Which segments are needed
 //!
-//! The header of each segment names the segment before it. From the newest one back they form a chain. The chain ends at
-//! the log's beginning, or where older segments were removed because everything in them was purged.
-//!
-//! The replay shows whether the chain is long enough. If an entry is missing that was not purged, a segment is missing too.
-//! Segments older than the chain are left over from an interrupted removal, and are removed. A segment between two of the
-//! chain does not belong to this log. A seal names the next segment, so the loss of the newest segment is noticed as well.
+//! Each segment's header names the one before it, so they form a chain. Older segments are left over from an interrupted removal, and
+//! are removed. A segment that is missing from the chain, or lies between two of its segments, stops the store.
 //!
 //! # Torn write or rot?
 //!
@@ -105,6 +101,8 @@
 
 mod backup;
 
+mod chain;
+
 mod ending;
 
 mod folder;
@@ -123,13 +121,14 @@ use std::mem;
 use bytes::Bytes;
 
 use self::backup::Backup;
+use self::chain::{Chain, Link};
 pub use self::dry_run::{DryRun, Forecast};
 use self::ending::BACKUP_BYTES_MIN;
 use self::folder::{Folder, Listed};
 use self::last_frame::LastFrame;
 use self::pieces::{Piece, Pieces};
 use self::tail::{Says, Suspect, Tail};
-use super::format::{Cursor, FileHeader, FrameHeader, HeaderFault, SECTOR_BYTES, SegmentId, VERSION};
+use super::format::{Cursor, FileHeader, FrameHeader, SegmentId};
 use super::places::{Place, Places};
 use super::reader::{Reader, Step};
 use super::replay::Replay;
@@ -149,15 +148,9 @@ pub struct Recovery {
     options: Options,
     /// Unique id of the first segment that this boot may make.
     unique: u64,
+    /// The files that are not in the chain.
     folder: Folder,
-    /// The chain: newest first while headers are read, then oldest first. Each segment has its position in the folder and
-    /// its header.
-    chain: Vec<(usize, FileHeader)>,
-    /// Position in the chain of the segment that is being read.
-    at: usize,
-    /// Bytes of all files from the beginning of that segment on. The newest file counts as empty, because it may be nearly
-    /// empty.
-    bytes_behind: u64,
+    chain: Chain,
     reader: Reader,
     replay: Replay,
     closed: Segments,
@@ -186,9 +179,8 @@ pub struct Recovery {
 #[derive(Clone, Debug)]
 enum RecoveryPhase {
     Listing,
-    ReadingHeader {
-        at: usize,
-    },
+    /// Reads the header of the newest segment that is not in the chain.
+    ReadingHeader,
     Reading {
         asked: u64,
     },
@@ -261,9 +253,7 @@ impl Recovery {
             options,
             unique,
             folder: Folder::default(),
-            chain: Vec::new(),
-            at: 0,
-            bytes_behind: 0,
+            chain: Chain::default(),
             reader: Reader::new(&nothing),
             replay: Replay::before(&nothing, options.cache_bytes),
             closed: Segments::default(),
@@ -288,7 +278,7 @@ impl Recovery {
     pub fn doing(&self) -> &'static str {
         match &self.phase {
             RecoveryPhase::Listing => "listing the folder",
-            RecoveryPhase::ReadingHeader { .. } => "reading the header of a segment",
+            RecoveryPhase::ReadingHeader => "reading the header of a segment",
             RecoveryPhase::Reading { .. } | RecoveryPhase::Looking { .. } | RecoveryPhase::ReadingBackup { .. } => {
                 "reading the log"
             }
@@ -304,7 +294,7 @@ impl Recovery {
         let doing = self.doing();
         match (mem::replace(&mut self.phase, RecoveryPhase::Listing), reply) {
             (RecoveryPhase::Listing, DiskReply::Files(files)) => self.listed(&files),
-            (RecoveryPhase::ReadingHeader { at }, DiskReply::Bytes(bytes)) => self.read_header(at, &bytes),
+            (RecoveryPhase::ReadingHeader, DiskReply::Bytes(bytes)) => self.read_header(&bytes),
             (RecoveryPhase::Reading { asked }, DiskReply::Bytes(bytes)) => {
                 self.check_length(self.pieces.end_of_held(&self.reader), asked, &bytes)?;
                 self.read_frames(&bytes)
@@ -329,13 +319,13 @@ impl Recovery {
 
     fn listed(&mut self, files: &[(FileName, u64)]) -> Result<Next, StoreError> {
         self.folder = Folder::sort(files)?;
-        match self.folder.segments.len().checked_sub(1) {
-            Some(newest) => self.ask_for_header(newest),
-            None if self.options.initialize => Ok(self.begin()),
-            None => {
-                let identity = self.options.identity;
-                Err(StoreError::NoLog { cluster: identity.cluster, me: identity.me })
-            }
+        if !self.folder.segments.is_empty() {
+            self.ask_for_header()
+        } else if self.options.initialize {
+            Ok(self.begin())
+        } else {
+            let identity = self.options.identity;
+            Err(StoreError::NoLog { cluster: identity.cluster, me: identity.me })
         }
     }
 
@@ -348,77 +338,41 @@ impl Recovery {
         let mut ops = self.removals(&[]);
         let file = segment.file_name();
         ops.extend(segments::make(&header, &file));
-        let listed = Listed { file, segment, bytes: file_bytes };
-        self.folder.segments.push(listed);
-        self.chain.push((0, header));
+        self.chain.prepend(Link { listed: Listed { file, segment, bytes: file_bytes }, header });
         self.repair(ops)
     }
 
-    fn ask_for_header(&mut self, at: usize) -> Result<Next, StoreError> {
-        let listed = &self.folder.segments[at];
-        if listed.bytes < SECTOR {
-            return Err(StoreError::Damaged { file: listed.file.clone(), offset: 0, fault: Fault::FileHeader });
+    fn ask_for_header(&mut self) -> Result<Next, StoreError> {
+        let Listed { file, bytes, .. } = self.folder.newest_segment().clone();
+        if bytes < SECTOR {
+            return Err(StoreError::Damaged { file, offset: 0, fault: Fault::FileHeader });
         }
-        self.phase = RecoveryPhase::ReadingHeader { at };
-        Ok(Next::only(DiskOp::Read { file: listed.file.clone(), offset: 0, len: SECTOR }))
+        self.phase = RecoveryPhase::ReadingHeader;
+        Ok(Next::only(DiskOp::Read { file, offset: 0, len: SECTOR }))
     }
 
-    fn read_header(&mut self, at: usize, bytes: &Bytes) -> Result<Next, StoreError> {
-        let listed = &self.folder.segments[at];
-        let file = || listed.file.clone();
-        let Some(sector) = bytes.first_chunk::<SECTOR_BYTES>().filter(|_| bytes.len() == SECTOR_BYTES) else {
-            return Err(StoreError::ShortRead { file: file(), offset: 0, found: bytes.len() as u64, expected: SECTOR });
-        };
-        let header = match FileHeader::decode(sector) {
-            Ok(header) => header,
-            Err(HeaderFault::Newer(found)) => return Err(StoreError::NewerVersion { file: file(), found, supported: VERSION }),
-            Err(HeaderFault::Damaged) => {
-                return Err(StoreError::Damaged { file: file(), offset: 0, fault: Fault::FileHeader });
-            }
-        };
-        self.check_header(listed, &header)?;
-        let before = self.folder.before(at, header.previous)?;
-        self.chain.push((at, header));
-        match before {
-            Some(before) => self.ask_for_header(before),
-            None => {
-                let older = self.chain[1..].iter().map(|(listed, _)| self.folder.segments[*listed].bytes);
-                self.bytes_behind = older.fold(0, u64::saturating_add);
-                self.chain.reverse();
-                let first = &self.chain[0].1;
-                self.replay =
-                    if self.counts { Replay::counting_before(first) } else { Replay::before(first, self.options.cache_bytes) };
-                #[cfg(feature = "mutants")]
-                {
-                    self.replay.overwrites = self.options.bug == Some(crate::mutants::Mutant::D11);
-                }
-                self.begin_segment()
-            }
+    fn read_header(&mut self, bytes: &Bytes) -> Result<Next, StoreError> {
+        let link = Link::read(self.folder.newest_segment(), bytes, self.options.identity)?;
+        self.folder.segments.pop();
+        let goes_on = self.folder.segments.last().map_or(Ok(false), |earlier| link.follows(earlier))?;
+        self.chain.prepend(link);
+        if goes_on {
+            return self.ask_for_header();
         }
-    }
-
-    fn check_header(&self, listed: &Listed, header: &FileHeader) -> Result<(), StoreError> {
-        let (found, expected) = (header.identity, self.options.identity);
-        let file = listed.file.clone();
-        if found.cluster != expected.cluster {
-            return Err(StoreError::WrongCluster { file, found: found.cluster, expected: expected.cluster });
+        let first = &self.chain.current().header;
+        self.replay = if self.counts { Replay::counting_before(first) } else { Replay::before(first, self.options.cache_bytes) };
+        #[cfg(feature = "mutants")]
+        {
+            self.replay.overwrites = self.options.bug == Some(crate::mutants::Mutant::D11);
         }
-        if found.me != expected.me {
-            return Err(StoreError::WrongNode { file, found: found.me, expected: expected.me });
-        }
-        if header.segment != listed.segment {
-            return Err(StoreError::WrongName { file, found: header.segment.file_name() });
-        }
-        if listed.bytes < header.file_bytes {
-            return Err(StoreError::Cut { file, found: listed.bytes, expected: header.file_bytes });
-        }
-        Ok(())
+        self.begin_segment()
     }
 
     fn begin_segment(&mut self) -> Result<Next, StoreError> {
-        self.reader = Reader::new(&self.chain[self.at].1);
+        let header = &self.chain.current().header;
+        self.reader = Reader::new(header);
         self.last_frame = None;
-        if !self.replay.is_continued_by(&self.chain[self.at].1) {
+        if !self.replay.is_continued_by(header) {
             return Err(self.damaged(0, Fault::Boundary));
         }
         self.read_frames(&Bytes::new())
@@ -426,12 +380,7 @@ impl Recovery {
 
     /// The segment that is being read.
     fn listed_now(&self) -> &Listed {
-        &self.folder.segments[self.chain[self.at].0]
-    }
-
-    /// The header of the segment behind it.
-    fn next_header(&self) -> Option<&FileHeader> {
-        self.chain.get(self.at + 1).map(|(_, header)| header)
+        &self.chain.current().listed
     }
 
     fn check_length(&self, offset: u64, asked: u64, bytes: &Bytes) -> Result<(), StoreError> {
@@ -445,30 +394,31 @@ impl Recovery {
     /// Replays the frames in the held bytes and in the piece behind them.
     fn read_frames(&mut self, piece: &Bytes) -> Result<Next, StoreError> {
         let mut bytes = &piece[..];
-        self.is_far = self.pieces.are_far(&self.reader, self.bytes_behind, self.options.cache_bytes);
+        self.is_far = self.pieces.are_far(&self.reader, self.chain.bytes_behind(), self.options.cache_bytes);
         if self.is_far {
             self.replay.let_go();
         }
         let mut held = self.pieces.take_held();
         loop {
             let cursor = self.reader.cursor();
-            if self.next_header().is_some_and(|next| (next.chain, next.sequence) == (cursor.chain, cursor.sequence)) {
+            if self.chain.next().is_some_and(|next| (next.header.chain, next.header.sequence) == (cursor.chain, cursor.sequence))
+            {
                 return self.end_segment();
             }
             match self.read_frame(if held.is_empty() { bytes } else { &held }) {
                 Step::Complete(frame) => self.replay(frame)?,
                 #[cfg(feature = "mutants")]
                 Step::Damaged(_) | Step::Invalid(_)
-                    if self.options.bug == Some(crate::mutants::Mutant::D13) && self.next_header().is_none() =>
+                    if self.options.bug == Some(crate::mutants::Mutant::D13) && self.chain.is_at_end() =>
                 {
                     return self.suspect(Suspect::Unfinished);
                 }
-                Step::Damaged(frame) if frame.written || self.next_header().is_some() => {
+                Step::Damaged(frame) if frame.written || !self.chain.is_at_end() => {
                     self.reader.skip(&frame);
                     self.replay(frame)?;
                 }
                 Step::Damaged(frame) => return self.suspect(Suspect::Payload(frame)),
-                Step::Invalid(invalid) if invalid.written || self.next_header().is_some() => {
+                Step::Invalid(invalid) if invalid.written || !self.chain.is_at_end() => {
                     return Err(self.damaged(invalid.offset, invalid.fault));
                 }
                 Step::Invalid(invalid) => return self.suspect(Suspect::Identifiers(invalid)),
@@ -479,8 +429,7 @@ impl Recovery {
                     continue;
                 }
             }
-            let is_newest = self.next_header().is_none();
-            let kept = self.last_frame.as_mut().filter(|_| is_newest);
+            let kept = self.last_frame.as_mut().filter(|_| self.chain.is_at_end());
             if held.is_empty() {
                 let frame_bytes = usize::try_from(self.reader.offset() - cursor.offset).expect("it lay in memory");
                 let (frame, rest) = bytes.split_at(frame_bytes);
@@ -511,12 +460,11 @@ impl Recovery {
         let offset = frame.offset;
         self.last_io = frame.header.io;
         self.pieces.note(&frame);
-        let closed = &mut self.closed;
         let FrameHeader { sequence, chain, .. } = frame.header;
         let cursor = Cursor { seed: self.reader.cursor().seed, offset, chain, sequence };
-        let place = Place { segment: self.chain[self.at].1.segment, cursor, len: frame.len };
+        let place = Place { segment: self.listed_now().segment, cursor, len: frame.len };
         self.last_frame = Some(LastFrame::read(place, &frame));
-        let replayed = self.replay.take(frame, place, |last| closed.truncate(last));
+        let replayed = self.replay.take(frame, place, |last| self.closed.truncate(last));
         replayed.map_err(|fault| self.damaged(offset, fault))
     }
 
@@ -528,8 +476,7 @@ impl Recovery {
             self.closed.keep_publication(self.replay.purged.index);
         }
         self.before = Some((file, self.reader.cursor()));
-        self.bytes_behind = self.bytes_behind.saturating_sub(self.listed_now().bytes);
-        self.at += 1;
+        self.chain.advance();
         self.begin_segment()
     }
 
@@ -537,13 +484,12 @@ impl Recovery {
     fn read_on(&mut self, needed: u64, held: Vec<u8>) -> Result<Next, StoreError> {
         let listed = self.listed_now();
         if listed.bytes.saturating_sub(self.reader.offset()) < needed {
-            if self.next_header().is_some() {
+            if !self.chain.is_at_end() {
                 return Err(self.damaged(self.reader.offset(), Fault::EndsEarly));
             }
             return self.suspect(Suspect::Unfinished);
         }
-        let then = self.chain.get(self.at + 1).map(|(at, _)| &self.folder.segments[*at]);
-        let now = &self.folder.segments[self.chain[self.at].0];
+        let (now, then) = (&self.chain.current().listed, self.chain.next().map(|next| &next.listed));
         let (piece, ahead) = self.pieces.next(&self.reader, held, needed, now, then);
         self.phase = RecoveryPhase::Reading { asked: piece.len };
         Ok(Next::Do { op: piece.op(), ahead: ahead.map(Piece::op) })
@@ -611,8 +557,7 @@ impl Recovery {
 
     fn open(&mut self) -> Open {
         let replay = mem::take(&mut self.replay);
-        let (at, header) = self.chain.pop().expect("a log has a segment");
-        let file = self.folder.segments[at].file.clone();
+        let Link { listed: Listed { file, .. }, header } = self.chain.current().clone();
         let last = replay.last();
         let (published, snapshot) = replay.published.unzip();
         let recovered = Recovered {
@@ -622,7 +567,7 @@ impl Recovery {
             log: replay.log,
             torn_bytes: self.torn_bytes,
             frames: replay.frames,
-            segments: self.chain.len() as u64 + 1,
+            segments: self.chain.links().len() as u64,
             snapshots: mem::take(&mut self.folder.snapshots),
             snapshot_parts: mem::take(&mut self.folder.parts),
         };
