@@ -28,6 +28,7 @@ struct Group {
     load: Load,
     mix: Mix,
     value_bytes: Range<u64>,
+    empty_ppm: u32,
     overlong_ppm: u32,
     /// The length of a value that no command has room for.
     overlong_bytes: u64,
@@ -53,6 +54,7 @@ impl Group {
             load,
             mix: swarm_mix(sampler, &name("mix"), group.mix),
             value_bytes: sampler.spread(&name("value_bytes"), group.value_bytes),
+            empty_ppm: sampler.setting(&name("empty"), group.empty_ppm),
             overlong_ppm: sampler.setting(&name("overlong"), group.overlong_ppm),
             overlong_bytes: command_bytes_max + 1,
             timeout: sampler.setting(&name("timeout"), group.timeout),
@@ -90,6 +92,9 @@ impl Group {
         };
         let key = stream.between(1, self.keys);
         let value = |stream: &mut Stream| {
+            if self.empty_ppm > 0 && stream.chance_ppm(self.empty_ppm) {
+                return Value::sized("", 0);
+            }
             let is_overlong = self.overlong_ppm > 0 && stream.chance_ppm(self.overlong_ppm);
             Value::sized(tag(id, n), if is_overlong { self.overlong_bytes } else { even.pick(stream, self.value_bytes) })
         };

@@ -82,6 +82,8 @@ pub struct Kv {
     pub mix: Mix,
     /// The size of a written value.
     pub value_bytes: Range<u64>,
+    /// Writes per million whose value is empty. A state machine must tell it from an absent one.
+    pub empty_ppm: Range<u32>,
     /// Writes per million that are too long for `command_bytes_max`. They must be refused without an effect.
     pub overlong_ppm: Range<u32>,
     /// The time after which a client without an answer tries again.
@@ -102,6 +104,7 @@ impl Default for Kv {
             load: Load::default(),
             mix: Mix::default(),
             value_bytes: Range { low: 8, high: 16 },
+            empty_ppm: Range::fixed(0),
             overlong_ppm: Range::fixed(0),
             timeout: Range::fixed(Nanos::ms(400)),
             retries: 20,

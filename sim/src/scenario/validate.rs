@@ -104,6 +104,7 @@ fn kv(p: &mut Problems, path: &Path, group: &Kv, scenario: &Scenario) {
     let command = scenario.engine.limits.command_bytes_max.low;
     let value_max = command.saturating_sub(check::COMMAND_OVERHEAD_BYTES).max(1);
     check::range(p, &path.field("value_bytes"), group.value_bytes, 1, value_max);
+    check::range(p, &path.field("empty_ppm"), group.empty_ppm, 0, MILLION);
     check::range(p, &path.field("overlong_ppm"), group.overlong_ppm, 0, MILLION);
     check::range(p, &path.field("timeout"), group.timeout, Nanos::ms(1), check::LATENCY_MAX);
     check::range(p, &path.field("retries"), super::Range::fixed(group.retries), 0, 10_000);
