@@ -168,11 +168,16 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             }
         }
         let named = NodeId(1 + mix(key, 0, 2, 0, 0) % self.plan.nodes);
-        if self.plan.engine.addresses && members.contains(named) && !change.gone.contains(&named) {
-            change =
-                change.at(named, name(usize::try_from(named.0 - 1).unwrap_or_default(), mix(key, leader.0, 3, 0, 0) % 1_000));
+        if members.contains(named) && !change.gone.contains(&named) {
+            change = self.with_new_address(change, named, mix(key, leader.0, 3, 0, 0));
         }
         if self.plan.engine.careless_operators { self.spoil(change, leader, named, mix(key, leader.0, 4, 0, 0)) } else { change }
+    }
+
+    /// Lets a change name another address of a node, if the run has addresses.
+    pub(super) fn with_new_address(&self, change: Change, node: NodeId, draw: u64) -> Change {
+        let address = || name(usize::try_from(node.0 - 1).unwrap_or_default(), draw % 1_000);
+        if self.plan.engine.addresses { change.at(node, address()) } else { change }
     }
 
     /// Gives a change a condition that may be outdated, or a mistake that the leader must refuse.

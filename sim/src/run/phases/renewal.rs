@@ -11,6 +11,7 @@ use squall_raft::types::{Incarnation, NodeId};
 
 use crate::arena::Arena;
 use crate::disk::{Disk, DiskFault};
+use crate::entropy::v1::mix;
 use crate::run::clients::subject::Subject;
 use crate::run::{AlarmToken, Both, Phase, Run};
 use crate::scenario::Mark;
@@ -55,8 +56,14 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             Renewal::Lost(before) => match present.filter(|present| *present > before) {
                 Some(present) => self.start_anew(id, present, observer),
                 None => {
+                    // A new disk often comes with a new machine.
+                    let change = self.with_new_address(
+                        Change::default().renewed(id),
+                        id,
+                        mix(self.plan.seed, node, self.arena.now(), 0, 0),
+                    );
                     for leader in leaders {
-                        let request = Request::Change(Change::default().renewed(id));
+                        let request = Request::Change(change.clone());
                         let both = &mut Both::of(&mut self.judge, observer);
                         self.arena.request(ClientId(0), RequestHandle(0), leader, request, both);
                     }
