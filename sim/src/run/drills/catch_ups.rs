@@ -21,7 +21,7 @@ use squall_raft::store::names::Owner;
 use squall_raft::store::snapshot::file_name;
 use squall_raft::types::{LogId, LogIndex, NodeId, Peer, Term};
 
-use super::lone_node::{LoneNode, Mishap, OpKind};
+use super::lone_node::{Jobs, LoneNode, Mishap, OpKind};
 use super::same;
 use crate::disk::{Disk, Stamp};
 use crate::entropy::v1::{between, mix};
@@ -156,7 +156,7 @@ impl Script {
             let part = SnapshotPart { last, file_bytes: 1 << 20, offset: 0, bytes: Bytes::from_static(&[0]) };
             self.send(node, former, Body::Snapshot { part: Box::new(part) })?;
         }
-        node.delays_job = node.draw(2) == 0;
+        node.jobs = [Jobs::Run, Jobs::Last, Jobs::Wait][usize::try_from(node.draw(3)).unwrap_or(0)];
         if node.draw(2) == 0 {
             self.send(node, self.last.term, Body::Heartbeat { commit: self.kept.index })?;
         }
@@ -184,7 +184,7 @@ impl Script {
         if !is_whole {
             self.append(node)?;
         }
-        node.delays_job = false;
+        node.jobs = Jobs::Run;
         node.settle()?;
         let acknowledgement = Body::Appended { matched: self.last.index };
         let has_all =

@@ -36,6 +36,17 @@ pub(super) enum Mishap {
     PowerLoss,
 }
 
+/// The time at which the state machine works.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Jobs {
+    /// At a drawn step.
+    Run,
+    /// A job begins, and takes as long as anything else happens.
+    Last,
+    /// A job waits in the node as long as anything else happens.
+    Wait,
+}
+
 /// The node, its disk, and all that it has told.
 pub(super) struct LoneNode<'a, M: StateMachine> {
     pub node: Node<M>,
@@ -45,8 +56,7 @@ pub(super) struct LoneNode<'a, M: StateMachine> {
     pub operations: Vec<OpKind>,
     /// A mishap that is still to come, and the number of operations before it.
     pub mishap: Option<(usize, Mishap)>,
-    /// True if a job of the state machine takes as long as anything else happens.
-    pub delays_job: bool,
+    pub jobs: Jobs,
     pub boots: u32,
     config: &'a Config,
     machine: &'a dyn Fn() -> M,
@@ -73,7 +83,7 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
             told,
             operations,
             mishap: None,
-            delays_job: false,
+            jobs: Jobs::Run,
             boots: 1,
             config,
             machine,
@@ -126,9 +136,11 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
     pub fn work(&mut self, steps: u64) -> Result<bool, String> {
         self.carry_out()?;
         for _ in 0..steps {
-            self.job = self.job.take().or_else(|| self.node.take_job());
+            if self.job.is_none() && self.jobs != Jobs::Wait {
+                self.job = self.node.take_job();
+            }
             let is_busy = self.device.head_latency().is_some();
-            let ends_job = !self.delays_job && (!is_busy || self.draw(16) == 0);
+            let ends_job = self.jobs == Jobs::Run && (!is_busy || self.draw(16) == 0);
             match self.job.take_if(|_| ends_job) {
                 Some(mut job) => {
                     job.run(|| true);
