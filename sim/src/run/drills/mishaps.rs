@@ -115,7 +115,7 @@ fn written_sectors(content: &[u8]) -> usize {
 }
 
 /// The log must stay the same, unless the operator is told of a loss.
-fn judge_repair(disk: DiskCopy, before: &Recovered) -> Result<(), String> {
+pub(super) fn judge_repair(disk: DiskCopy, before: &Recovered) -> Result<(), String> {
     let Some(repaired) = repair::judge(disk)?.filter(|repaired| !repaired.plan.discards()) else { return Ok(()) };
     let (after, ends) = (&repaired.recovered, |recovered: &Recovered| (recovered.log.head(), recovered.log.last()));
     same("term and vote", after.hard_state, before.hard_state)?;

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! Copies of running nodes' disks lose power, too (`outages`). In every run, copies of their cores hear `forgeries` and hold `rehearsals`.
-//! Copies of idle nodes show the `economy` of their work.
+//! Copies of idle nodes show the `economy` of their work. New `stores` must agree with a model.
 //! The nodes notice nothing of it, and it is no part of the trace.
 //! Not here: faults of running nodes ([`super::faults`]). Read next: `copy`, `repair`, `mishaps`, `revival`, `catch_ups`, `outages`.
 
@@ -22,6 +22,7 @@ mod outages;
 pub(super) mod rehearsals;
 mod repair;
 mod revival;
+mod stores;
 
 use std::collections::BTreeSet;
 
@@ -62,6 +63,10 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             return;
         }
         self.drills += 1;
+        if let Err(error) = stores::judge(Options::from(&self.configs[&node]), key) {
+            let found = format!("a drill of a log store with the settings of node {node}: {error}");
+            self.judge.violation.get_or_insert_with(|| Violation::new(Property::Recoverability, found));
+        }
         let judge = |disk: &Disk| {
             drill(&self.copy_of(node, disk), key)?;
             // A misdirected write may show only after a power loss. A database may have state that this disk lacks.
