@@ -153,6 +153,8 @@ impl<P: Process> Effects<P> {
 }
 
 /// Identifies a client's request within one boot of one node.
+///
+/// A [`Node`](crate::node::Node) uses `u64::MAX` for its own entries. A request with that id may get no answer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestId(pub u64);
 
