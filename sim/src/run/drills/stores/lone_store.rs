@@ -4,8 +4,10 @@
 
 use std::collections::VecDeque;
 
+use bytes::Bytes;
 use squall_raft::entry::{Persist, StoredEntry};
-use squall_raft::process::{DiskError, DiskOp, OpId};
+use squall_raft::process::{DiskError, DiskOp, DiskReply, OpId};
+use squall_raft::store::format::SECTOR_BYTES;
 use squall_raft::store::snapshot::SnapshotHeader;
 use squall_raft::store::wal::Wal;
 use squall_raft::store::{Options, Recovered, StoreEvent};
@@ -26,6 +28,8 @@ const ERROR: u32 = 1;
 #[derive(Clone, Debug)]
 pub(super) struct LoneStore {
     pub options: Options,
+    /// The reads of entries until one gives a wrong byte. The next one is always right.
+    pub right_reads: u64,
     wal: Wal,
     device: Device,
     /// Operations that the store has started, and the device does not know yet.
@@ -53,6 +57,7 @@ impl LoneStore {
         device.begin_boot(boot.0);
         Self {
             options,
+            right_reads: 0,
             wal: Wal::boot(options, boot, &mut started),
             device,
             started,
@@ -169,7 +174,10 @@ impl LoneStore {
     pub fn work(&mut self, operations: u64) -> Result<bool, String> {
         self.flush();
         for _ in 0..operations {
-            let Some(Completed { issued, result, .. }) = self.device.complete() else { return Ok(false) };
+            let Some(Completed { issued, mut result, .. }) = self.device.complete() else { return Ok(false) };
+            if let (Ok(DiskReply::Bytes(bytes)), true) = (&mut result, self.is_open) {
+                self.perhaps_spoil(bytes);
+            }
             match self.wal.disk_done(issued.op, result, &mut self.started) {
                 Some(StoreEvent::Recovered(recovered)) => self.recovered(&recovered)?,
                 Some(StoreEvent::Durable(id)) => self.became_durable(id)?,
@@ -184,6 +192,16 @@ impl LoneStore {
             self.flush();
         }
         Ok(true)
+    }
+
+    fn perhaps_spoil(&mut self, read: &mut Bytes) {
+        if self.right_reads > 0 {
+            self.right_reads -= 1;
+            return;
+        }
+        let (mut wrong, at) = (read.to_vec(), self.draw(SECTOR_BYTES as u64));
+        wrong.iter_mut().skip(usize::try_from(at).unwrap_or(0)).take(1).for_each(|byte| *byte ^= 1);
+        (*read, self.right_reads) = (wrong.into(), 1 + self.draw(2));
     }
 
     fn flush(&mut self) {

@@ -5,7 +5,7 @@
 //! | the store meets | it must |
 //! | --- | --- |
 //! | a crash, or an operation that fails | recover all that it has reported as durable, and of the rest whole values in their order |
-//! | requests for entries, beside writes and purges | return each entry that stays in the log, as it was written |
+//! | requests for entries, beside writes and purges; some reads give a wrong byte | return each entry that stays in the log, as it was written |
 //! | a flipped bit in a payload | report this entry as damaged, know if it names members, and mend it durably |
 //! | a sector that is destroyed | answer a read, and at a start refuse the log or lose nothing unnoticed |
 //!
@@ -39,6 +39,7 @@ pub(super) fn judge(options: Options, key: u64) -> Result<(), String> {
     store.settle()?;
     (0..STEPS).try_for_each(|_| take_step(&mut store))?;
     store.restart(false);
+    store.right_reads = u64::MAX;
     store.settle()?;
     append(&mut store, 4);
     store.settle()?;
