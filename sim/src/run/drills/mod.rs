@@ -8,14 +8,14 @@
 //! ```
 //!
 //! Copies of running nodes' disks lose power, too (`outages`). In every run, copies of their cores hear `forgeries` and hold `rehearsals`.
-//! Copies of idle nodes show the `economy` of their work. New `stores` must agree with a model.
+//! Copies of `idle` nodes show what their work costs, and carry out orders. New `stores` must agree with a model.
 //! The nodes notice nothing of it, and it is no part of the trace.
 //! Not here: faults of running nodes ([`super::faults`]). Read next: `copy`, `repair`, `mishaps`, `revival`, `catch_ups`, `outages`.
 
 mod catch_ups;
 mod copy;
-pub(super) mod economy;
 pub(super) mod forgeries;
+pub(super) mod idle;
 mod lone_node;
 mod mishaps;
 mod outages;

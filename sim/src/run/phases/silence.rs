@@ -17,7 +17,7 @@ use crate::arena::Arena;
 use crate::disk::Disk;
 use crate::plan::Op;
 use crate::run::clients::subject::Subject;
-use crate::run::drills::economy::Copies;
+use crate::run::drills::idle::Copies;
 use crate::run::{AlarmToken, Both, Ending, Phase, Run};
 use crate::world::{ClientId, Observer, RequestHandle};
 
@@ -88,25 +88,25 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 
     /// Ends the run, unless a node's counts are wrong.
     fn end_audited(&mut self, is_idle: bool) {
-        let wasteful = if is_idle && self.options.checks { self.drill_economy() } else { None };
+        let drilled = if is_idle && self.options.checks { self.drill_copies() } else { None };
         if is_idle {
             self.arena.came_to_rest();
         }
-        let violation = self.audited(is_idle).filter(|_| self.options.checks).or(wasteful);
+        let violation = self.audited(is_idle).filter(|_| self.options.checks).or(drilled);
         self.ended = Some(violation.map_or(Ending::Settled, Ending::Violated));
     }
 
-    /// Judges what work costs in copies of the idle cluster. Sessions that expire need entries, and a copy of a database may be
+    /// Holds the drills with copies of the idle cluster. Sessions that expire need entries, and a copy of a database may be
     /// a handle to the original.
-    fn drill_economy(&self) -> Option<Box<Violation>> {
+    fn drill_copies(&self) -> Option<Box<Violation>> {
         let engine = &self.plan.engine;
         let leader = NodeId(self.tenure.filter(|_| engine.session_expiry.0 == 0 && !engine.database)?.leader);
         let copy = |node: NodeId| Some((node, (self.arena.with_process(node, Node::clone)?, self.arena.local_now(node)?)));
         let members = self.members_of(leader).members().into_iter().chain([leader]);
-        let copies = Copies { leader, nodes: members.map(copy).collect::<Option<_>>()?, heartbeat_ns: engine.heartbeat.0 };
+        let nodes = members.map(copy).collect::<Option<_>>()?;
+        let copies = Copies { leader, nodes, heartbeat_ns: engine.heartbeat.0, timeout_ns: engine.election_timeout.high.0 };
         let query = if let Request::Query { query } = self.last_request() { Some(query) } else { None };
-        let error = copies.judge(query).err()?;
-        Some(Violation::new(Property::Bounded, format!("in a copy of the idle cluster, {error}")))
+        copies.judge(query).err()
     }
 
     /// The first wrong count of a node. In an idle cluster nothing may wait either. A run without checks looks as well, because it

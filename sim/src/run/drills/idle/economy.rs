@@ -1,6 +1,6 @@
-//! A drill of what work costs: copies of an idle cluster's nodes get messages and disk operations without delay or loss.
+//! A drill of what work costs in an idle cluster.
 //!
-//! A needless message breaks no rule of Raft, and a run's faults hide it among many repetitions. Here nothing excuses it.
+//! A needless message breaks no rule of Raft, and a run's faults hide it among many repetitions.
 //!
 //! | the copies meet | they may send |
 //! | --- | --- |
@@ -10,18 +10,13 @@
 //! | a command at the leader | an append to each follower, and its answer |
 //! | commands one after the other | the same for each; those that come during the leader's first write share its second one |
 //!
-//! A follower that refuses a request must name the leader. Not here: work that is left undone ([`Node::audit_idle`]).
-
-use std::collections::{BTreeMap, VecDeque};
+//! A follower that refuses a request must name the leader. Not here: work that is left undone (`Node::audit_idle`).
 
 use bytes::Bytes;
 use squall_raft::applier::StateMachine;
-use squall_raft::core::Core;
-use squall_raft::core::role::Role;
-use squall_raft::node::Node;
-use squall_raft::node::request::{Refused, Reply, Request};
-use squall_raft::process::{DiskOp, DiskReply, Effect, Effects, Input, Process as _, RequestId};
-use squall_raft::types::{LocalTime, NodeId};
+use squall_raft::node::request::Request;
+
+use super::{Copies, Cost, input};
 
 /// The heartbeat intervals in which the copies make up for what was under way, and those that are judged.
 const INTERVALS: u32 = 2;
@@ -29,31 +24,10 @@ const INTERVALS: u32 = 2;
 /// The commands that come one after the other.
 const COMMANDS: usize = 4;
 
-/// The most inputs until the copies are at rest again.
-const INPUTS_MAX: u32 = 100_000;
-
-/// Copies of a leader and its followers.
-pub(in crate::run) struct Copies<M: StateMachine> {
-    pub leader: NodeId,
-    /// Each node with the time on its clock.
-    pub nodes: BTreeMap<NodeId, (Node<M>, LocalTime)>,
-    pub heartbeat_ns: u64,
-}
-
-/// The work that followed from an input.
-#[derive(Default)]
-struct Cost {
-    /// By kind.
-    messages: BTreeMap<&'static str, usize>,
-    disk_ops: usize,
-    /// The writes that have made entries of the leader durable.
-    batches: usize,
-}
-
 impl<M: StateMachine> Copies<M> {
     /// Holds the drill. `query` is one that the state machine knows.
-    pub fn judge(mut self, query: Option<Bytes>) -> Result<(), String> {
-        let followers: Vec<NodeId> = self.nodes.keys().copied().filter(|node| *node != self.leader).collect();
+    pub(super) fn judge_economy(&mut self, query: Option<Bytes>) -> Result<(), String> {
+        let followers = self.followers();
         let round = [("heartbeat", followers.len()), ("heartbeat-ack", followers.len())];
         for interval in 0..2 * INTERVALS {
             let cost = self.pass_interval()?;
@@ -89,69 +63,6 @@ impl<M: StateMachine> Copies<M> {
         }
         Ok(())
     }
-
-    /// Returns whether the leader still leads, and all have its log. A copy never gets the results of the original's disk operations.
-    fn is_in_step(&self) -> bool {
-        let Some(core) = self.nodes[&self.leader].0.core() else { return false };
-        let Role::Leader(leader) = core.role() else { return false };
-        let has_all = |node: &NodeId| leader.progress(*node).is_some_and(|progress| progress.matched == core.log().last().index);
-        self.nodes.keys().all(|node| *node == self.leader || has_all(node))
-    }
-
-    fn pass_interval(&mut self) -> Result<Cost, String> {
-        self.nodes.values_mut().for_each(|(_, now)| *now = now.plus_ns(self.heartbeat_ns));
-        let mut cost = Cost::default();
-        // The leader comes first, because the followers' timeouts may be about to end.
-        for node in [self.leader].into_iter().chain(self.nodes.keys().copied()).collect::<Vec<_>>() {
-            let (copy, now) = &self.nodes[&node];
-            if copy.deadline().is_some_and(|deadline| deadline <= *now) {
-                self.settle([(node, Input::Timer)].into(), &mut cost)?;
-            }
-        }
-        Ok(cost)
-    }
-
-    fn ask(&mut self, node: NodeId, request: Request) -> Result<Cost, String> {
-        let mut cost = Cost::default();
-        self.settle([(node, input(request))].into(), &mut cost)?;
-        Ok(cost)
-    }
-
-    /// Hands inputs to nodes, and then all that follow from them. The copies have no disks, so reads never end.
-    fn settle(&mut self, mut inputs: VecDeque<(NodeId, Input<Node<M>>)>, cost: &mut Cost) -> Result<(), String> {
-        let mut effects = Effects::default();
-        for _ in 0..INPUTS_MAX {
-            let Some((node, input)) = inputs.pop_front() else { return Ok(()) };
-            let Some((copy, now)) = self.nodes.get_mut(&node) else { continue };
-            let durable = copy.core().map(Core::durable_log);
-            copy.handle(*now, input, &mut effects);
-            cost.batches += usize::from(node == self.leader && copy.core().map(Core::durable_log) > durable);
-            for effect in effects.drain() {
-                match effect {
-                    Effect::Send { to, message } if self.nodes.contains_key(&to) => {
-                        *cost.messages.entry(message.body.kind()).or_default() += 1;
-                        inputs.push_back((to, Input::Message { from: node, message }));
-                    }
-                    Effect::Disk { op, what } => {
-                        cost.disk_ops += 1;
-                        if !matches!(what, DiskOp::Read { .. }) {
-                            inputs.push_back((node, Input::DiskDone { op, result: Ok(DiskReply::Done) }));
-                        }
-                    }
-                    Effect::Reply { reply: Reply::Refused(Refused::NotLeader { leader }), .. } if leader != Some(self.leader) => {
-                        return Err(format!("node {node} refuses a request, and does not name its leader {}", self.leader));
-                    }
-                    _ => {}
-                }
-            }
-        }
-        Err("the nodes never come to rest".to_owned())
-    }
-}
-
-/// Nobody waits for the answer, so all requests have the same id.
-const fn input<M: StateMachine>(request: Request) -> Input<Node<M>> {
-    Input::Request { id: RequestId(u64::MAX), request }
 }
 
 impl Cost {
