@@ -1,9 +1,10 @@
 //! Answers on their way to clients: the limits on their size, and the way to one client.
 //!
 //! A query is answered when its client's connection can take the answer, not as soon as the node could answer it. So a
-//! client that asks much and reads slowly has only one long answer in memory. Consensus has to wait while the node
-//! answers, and so it waits for one answer at most. All long answers together have a limit as well. An answer that finds
-//! no room waits in line, and is not in memory meanwhile.
+//! client that asks much and reads slowly has only one long answer in memory. All long answers together have a limit as
+//! well. An answer that finds no room waits in line, and is not in memory meanwhile.
+//!
+//! Consensus has to wait while the node answers. So a batch of answers ends with the first one that is long or late.
 //!
 //! Answers to commands are made when the commands are applied, even if the client does not read them. Those of one client
 //! may take a quarter of their room. An answer without room is replaced by `Reply::Unknown`, and the client may ask again
@@ -29,6 +30,12 @@ use super::stats::{Counters, add};
 use crate::applier::StateMachine;
 use crate::node::request::{Refused, Reply};
 use crate::process::RequestId;
+
+/// The time after which a batch of answers to queries ends, even if more queries wait.
+const BATCH_NS: u64 = 5_000_000;
+
+/// The pause behind such a batch. A mere yield is not enough: the node's lock is not fair, and a busy runtime seldom checks its timers.
+const PAUSE_NS: u64 = 100_000;
 
 /// An answer for a client.
 #[derive(Debug)]
@@ -194,12 +201,19 @@ pub(super) async fn send_all<S, E>(
                 None => return,
             },
         };
+        // Only queries take time, so a batch without a turn reads no clock.
+        let until = turn.is_some().then(|| shared.env.now().plus_ns(BATCH_NS));
+        let is_late = || until.is_some_and(|until| shared.env.now() >= until);
         let mut batch;
-        (batch, left) = shared.answer(first, turn, || answers.try_recv().ok());
+        (batch, left) = shared.answer(first, turn, || if is_late() { None } else { answers.try_recv().ok() });
+        let must_pause = !answers.is_empty() && is_late();
         let Some(last) = batch.pop() else { continue };
         batch.iter().for_each(|ready| speaker.encode(ready));
         if !speaker.finish(last).await {
             return;
+        }
+        if must_pause {
+            shared.env.sleep_until(shared.env.now().plus_ns(PAUSE_NS)).await;
         }
     }
 }

@@ -32,6 +32,8 @@ mod slow_readers;
 
 mod slow_commands;
 
+mod slow_queries;
+
 mod busy;
 
 mod quiet;
