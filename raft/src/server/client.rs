@@ -14,6 +14,7 @@ use std::sync::{Arc, Mutex};
 use bytes::BytesMut;
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::sync::oneshot::error::TryRecvError;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use super::backoff::Backoff;
@@ -108,6 +109,9 @@ struct Question {
     answer: oneshot::Sender<Reply>,
 }
 
+/// The answer that an earlier attempt may still get.
+pub(super) type Pending = Option<oneshot::Receiver<Reply>>;
+
 /// Requests that were sent and are not answered. `None` once the connection is over.
 type OpenRequests = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<Reply>>>>>;
 
@@ -135,7 +139,7 @@ impl<E: Env> Client<E> {
     /// # Errors
     /// If there is no connection, or it ends before the answer comes.
     pub async fn call(&self, request: Request) -> Result<Reply, Lost> {
-        self.offer(&Arc::new(Mutex::new(Some(request)))).await.ok_or(Lost)
+        self.offer(&Arc::new(Mutex::new(Some(request))), &mut None).await.ok_or(Lost)
     }
 
     /// Sends a request, and waits for the answer for at most `patience_ns`.
@@ -143,15 +147,36 @@ impl<E: Env> Client<E> {
     /// # Errors
     /// If no answer has come in time. The error says whether the request was sent.
     pub async fn ask(&self, request: Request, patience_ns: u64) -> Result<Reply, Unanswered> {
-        let offer = Arc::new(Mutex::new(Some(request)));
+        self.ask_or_wait(request, patience_ns, &mut None).await
+    }
+
+    /// Like [`Self::ask`], but leaves a request without an answer in `pending`. The next call with it waits for that answer and sends
+    /// no copy, unless the connection has ended.
+    pub(super) async fn ask_or_wait(
+        &self,
+        request: Request,
+        patience_ns: u64,
+        pending: &mut Pending,
+    ) -> Result<Reply, Unanswered> {
+        if let Some(mut earlier) = pending.take() {
+            match earlier.try_recv() {
+                Ok(reply) => return Ok(reply),
+                Err(TryRecvError::Empty) => *pending = Some(earlier),
+                Err(TryRecvError::Closed) => {}
+            }
+        }
+        let offer = Arc::new(Mutex::new(pending.is_none().then_some(request)));
         let deadline = self.env.now().plus_ns(patience_ns);
         let answer = tokio::select! {
             biased;
-            answer = self.offer(&offer) => answer,
+            answer = self.offer(&offer, pending) => answer,
             () = self.env.sleep_until(deadline) => None,
         };
-        let never_sent = || lock(&offer).take().is_some();
-        answer.ok_or_else(|| if never_sent() { Unanswered::NeverSent } else { Unanswered::Unknown })
+        if answer.is_none() && lock(&offer).take().is_some() {
+            *pending = None;
+            return Err(Unanswered::NeverSent);
+        }
+        answer.ok_or(Unanswered::Unknown)
     }
 
     /// The reason why the last attempt to connect failed; `None` if it did not fail.
@@ -160,11 +185,16 @@ impl<E: Env> Client<E> {
         lock(&self.trouble).clone()
     }
 
-    async fn offer(&self, offer: &Offer) -> Option<Reply> {
+    async fn offer(&self, offer: &Offer, pending: &mut Pending) -> Option<Reply> {
         let _place = self.places.acquire().await.ok()?;
-        let (answer, answered) = oneshot::channel();
-        self.requests.send(Question { offer: Arc::clone(offer), answer }).await.ok()?;
-        answered.await.ok()
+        if pending.is_none() {
+            let (answer, answered) = oneshot::channel();
+            self.requests.send(Question { offer: Arc::clone(offer), answer }).await.ok()?;
+            *pending = Some(answered);
+        }
+        let answer = pending.as_mut()?.await.ok();
+        *pending = None;
+        answer
     }
 }
 

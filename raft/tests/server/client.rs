@@ -10,6 +10,7 @@ use squall_raft::server::codec::{self, Incoming, Limits};
 use squall_raft::server::native::Native;
 use squall_raft::server::wire::Hello;
 use squall_raft::types::{BootNumber, ClusterId, NodeId};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 
@@ -70,14 +71,14 @@ pub fn question(number: u8) -> Request {
     Request::Query { query: Bytes::from(vec![number]) }
 }
 
-pub async fn hear_request(raw: &mut Raw) -> (u64, Request) {
+pub async fn hear_request(raw: &mut Raw<impl AsyncRead + AsyncWrite + Unpin>) -> (u64, Request) {
     match raw.hear().await {
         Some(Incoming::Request { id, request }) => (id, request),
         other => panic!("found {other:?}, expected a request"),
     }
 }
 
-pub async fn reply(raw: &mut Raw, id: u64, reply: &Reply) {
+pub async fn reply(raw: &mut Raw<impl AsyncRead + AsyncWrite + Unpin>, id: u64, reply: &Reply) {
     let mut bytes = BytesMut::new();
     codec::encode_reply(id, reply, &Limits::default(), &mut bytes).expect("a short reply");
     raw.say(&bytes).await;

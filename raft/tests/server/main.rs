@@ -54,6 +54,8 @@ mod silent;
 
 mod cluster_client;
 
+mod slow_members;
+
 mod together;
 
 mod reasons;

@@ -71,7 +71,7 @@ use self::errand::{Errand, Verdict};
 pub use self::reading::Reading;
 use self::route::{Next, Route};
 use self::window::{NoNumber, Number, Window};
-use super::client::{Client, Options};
+use super::client::{Client, Options, Pending, Unanswered};
 use super::dialling::Trouble;
 use super::env::Env;
 use super::tasks::lock;
@@ -141,7 +141,21 @@ impl<E: Env> Member<E> {
     fn connect(env: &E, options: Options) -> Arc<Self> {
         Arc::new(Self { client: Client::new(env.clone(), options.clone()), options })
     }
+
+    /// Makes one attempt. A query is sent only once over a connection: a member answers each one, and copies would only queue behind
+    /// it. Other requests are sent again, because their way through the log may lose them.
+    async fn ask(&self, request: Request, patience_ns: u64, earlier: &mut Attempts) -> Result<Reply, Unanswered> {
+        match request {
+            Request::Query { .. } | Request::LeaseQuery { .. } | Request::FollowerQuery { .. } | Request::LocalQuery { .. } => {
+                self.client.ask_or_wait(request, patience_ns, earlier.entry(self.options.node).or_default()).await
+            }
+            _ => self.client.ask(request, patience_ns).await,
+        }
+    }
 }
+
+/// The attempts of one query that may still get an answer.
+type Attempts = BTreeMap<NodeId, Pending>;
 
 struct ClientState<E: Env> {
     env: E,
@@ -218,7 +232,7 @@ impl<E: Env> ClusterClient<E> {
                 let first_outstanding = lock(&shared.window).first_awaited(held.number);
                 Request::Command { session, sequence, first_outstanding, command: command.clone() }
             };
-            match shared.ask(until, request).await? {
+            match shared.ask(until, request, &mut Attempts::new()).await? {
                 Verdict::Reopen => lock(&shared.window).close(session),
                 Verdict::Done(Reply::Applied { index, output }) => return Ok((index, output)),
                 // No member gives such an answer to a command. The command may have taken effect, so it is not repeated.
@@ -243,14 +257,15 @@ impl<E: Env> ClusterClient<E> {
     pub async fn query_at(&self, query: impl Into<Bytes>) -> Result<(LogIndex, Bytes), Failure> {
         let (query, until) = (query.into(), self.deadline());
         let request = || self.reading.request(query.clone());
+        let earlier = &mut Attempts::new();
         if self.reading == Reading::AnyMember
             && let Ok(Reply::Answered { applied, output }) =
-                self.shared.ask_member(self.shared.next_turn(), Errand::default().patience_ns(), until, request()).await
+                self.shared.ask_member(self.shared.next_turn(), Errand::default().patience_ns(), until, request(), earlier).await
         {
             return Ok((applied, output));
         }
         loop {
-            let answer = self.shared.ask(until, request).await;
+            let answer = self.shared.ask(until, request, earlier).await;
             match answer {
                 Ok(Verdict::Done(Reply::Answered { applied, output })) => return Ok((applied, output)),
                 // A query has no effect.
@@ -310,7 +325,7 @@ impl<E: Env> ClientState<E> {
     async fn open_session(&self, until: LocalTime) -> Result<(), Failure> {
         let _opening = self.in_time(until, self.opening.lock()).await?;
         while !lock(&self.window).is_open() {
-            match self.ask(until, || Request::Register).await {
+            match self.ask(until, || Request::Register, &mut Attempts::new()).await {
                 Ok(Verdict::Done(Reply::Registered { session })) => lock(&self.window).open(session),
                 // An unused session counts as no effect.
                 Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
@@ -322,7 +337,7 @@ impl<E: Env> ClientState<E> {
     }
 
     /// Asks one member after the other until one has an answer, or until the request needs another number.
-    async fn ask(&self, until: LocalTime, request: impl Fn() -> Request) -> Result<Verdict, Failure> {
+    async fn ask(&self, until: LocalTime, request: impl Fn() -> Request, earlier: &mut Attempts) -> Result<Verdict, Failure> {
         let mut errand = Errand::default();
         loop {
             let rerouted = self.rerouted.notified();
@@ -349,7 +364,7 @@ impl<E: Env> ClientState<E> {
             };
             let patience_ns = errand.patience_ns().min(until.0 - now.0);
             let member = Arc::clone(&lock(&self.members)[at]);
-            let answer = member.client.ask(request(), patience_ns).await;
+            let answer = member.ask(request(), patience_ns, earlier).await;
             if lock(&self.route).hear(at, now, self.env.now(), &answer) {
                 self.rerouted.notify_waiters();
             }

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 
 use super::errand::Errand;
-use super::{ClientState, ClusterClient, Failure};
+use super::{Attempts, ClientState, ClusterClient, Failure};
 use crate::node::request::{Refused, Reply, Request};
 use crate::server::client::Unanswered;
 use crate::server::env::Env;
@@ -56,9 +56,10 @@ impl<E: Env> ClusterClient<E> {
     pub async fn local_query(&self, query: impl Into<Bytes>) -> Result<(LogIndex, Bytes), Failure> {
         let (query, until, shared) = (query.into(), self.deadline(), &*self.shared);
         let mut patience_ns = Errand::default().patience_ns();
+        let earlier = &mut Attempts::new();
         let first = shared.next_turn();
         for turn in first.. {
-            match shared.ask_member(turn, patience_ns, until, Request::LocalQuery { query: query.clone() }).await {
+            match shared.ask_member(turn, patience_ns, until, Request::LocalQuery { query: query.clone() }, earlier).await {
                 Ok(Reply::Answered { applied, output }) => return Ok((applied, output)),
                 Ok(Reply::Refused(Refused::TooLarge)) => return Err(Failure::Refused(Refused::TooLarge)),
                 // All members may be busy with the same slow command.
@@ -90,11 +91,12 @@ impl<E: Env> ClientState<E> {
         patience_ns: u64,
         until: LocalTime,
         request: Request,
+        earlier: &mut Attempts,
     ) -> Result<Reply, Unanswered> {
         let member = {
             let members = lock(&self.members);
             turn.checked_rem(members.len()).map(|at| Arc::clone(&members[at])).ok_or(Unanswered::NeverSent)?
         };
-        member.client.ask(request, patience_ns.min(until.0.saturating_sub(self.env.now().0))).await
+        member.ask(request, patience_ns.min(until.0.saturating_sub(self.env.now().0)), earlier).await
     }
 }
