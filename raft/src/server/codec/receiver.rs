@@ -13,8 +13,9 @@ use crate::server::wire::{self, Abilities, Hello, ReplyMirror, RequestMirror};
 
 use super::{CodecError, Limits, PART_HEADER_LEN, TooLong};
 
-/// Payloads up to this length are decoded in the read buffer, and the parts that are kept are copied.
-const SHORT_BYTES_MAX: usize = 1_024;
+/// Payloads up to this length are decoded in the read buffer, and the parts that are kept are copied. The log's cache counts only
+/// their length, and a shared one would keep a buffer of up to 256 KiB alive. A longer payload is a large share of its buffer.
+const SHORT_BYTES_MAX: usize = 128 << 10;
 
 /// An item that the other side has sent.
 #[derive(Clone, Debug, PartialEq, Eq)]

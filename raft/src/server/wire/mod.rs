@@ -12,7 +12,7 @@
 //! | an unknown alternative counts as missing; a message of an unknown kind is skipped | a later release must not be misunderstood |
 //! | tags are never reused | releases of different age talk to each other |
 //!
-//! Long byte strings are parts of the receive buffer and keep it alive. Short ones are copied.
+//! Long byte strings share the memory of an owned payload and keep it alive. All others are copied.
 //! Not here: frames (`frame`); the encoding that traces fold ([`crate::hash_encoding`]).
 //! Read next: `message`.
 

@@ -5,7 +5,7 @@ use squall_raft::config;
 use squall_raft::entry::{Entry, Payload};
 use squall_raft::message::{Body, Envelope, Message};
 use squall_raft::node::request::Request;
-use squall_raft::server::codec::{CodecError, Heard, Incoming, Limits, Parts, encode_ping};
+use squall_raft::server::codec::{CodecError, Heard, Incoming, Limits, Parts, Receiver, encode_message, encode_ping};
 use squall_raft::server::frame::{HEADER_LEN, Kind, encode};
 use squall_raft::server::wire::{ENTRY_BYTES, ENVELOPE_BYTES};
 use squall_raft::types::{BootNumber, ClusterId, Incarnation, LogId, NodeId, Peer, Term};
@@ -80,6 +80,24 @@ fn no_frame_is_longer_than_a_part() {
             assert!(stream.len() > before, "{len}: every frame says something");
         }
         assert_eq!(Heard::from_pieces(TIGHT, [&stream[..]]), Heard { incoming: vec![said], end: Ok(()) });
+    }
+}
+
+/// The log's cache keeps commands for long, and counts only their length.
+#[test]
+fn a_command_keeps_no_receive_buffer_alive() {
+    let limits = Limits { part_bytes: 64 << 10, ..Limits::default() };
+    let mut receiver = Receiver::new(limits);
+    for len in [100, 1_024, 4_000, 16_000, 60_000] {
+        let entry = Entry { id: LogId::new(1, 1), payload: Payload::Command(vec![7; len].into()) };
+        let body = Body::Append { prev: LogId::default(), entries: [entry].into(), commit: LogId::default().index };
+        let message = Message { envelope: Envelope { term: Term(1), ..Envelope::default() }, body };
+        encode_message(&message, &limits, receiver.buffer()).expect("it is short enough");
+        let Ok(Some(Incoming::Message(Message { body: Body::Append { entries, .. }, .. }))) = receiver.next() else {
+            panic!("found no append, expected one")
+        };
+        let Payload::Command(command) = &entries[0].payload else { panic!("found no command, expected one") };
+        assert!(command.is_unique(), "found a command of {len} bytes that shares the receive buffer");
     }
 }
 
