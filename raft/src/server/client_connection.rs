@@ -48,7 +48,7 @@ pub(super) async fn serve<S, E>(
         match receiver.next() {
             Ok(Some(Incoming::Request { id, request })) => {
                 add(&shared.counters.frames_received, 1);
-                let Ok(place) = place_for_answer(&shared, &answers).await else {
+                let Ok(place) = place_for_answer(&shared, &answers, &pinged).await else {
                     return;
                 };
                 shared.accept(request, ReplyTo::Session(id, place, Arc::clone(&share)));
@@ -93,16 +93,26 @@ pub(super) async fn serve<S, E>(
 
 /// Reserves a place for one more answer. If none is free, the accepted requests are served first, because only their
 /// answers free a place.
-async fn place_for_answer<S, E>(shared: &SharedNode<S, E>, answers: &mpsc::Sender<Numbered>) -> Result<AnswerPlace, SendError<()>>
+///
+/// The client's pings are not read meanwhile. So it gets their answers unasked, or it would take the server for dead.
+async fn place_for_answer<S, E>(
+    shared: &SharedNode<S, E>,
+    answers: &mpsc::Sender<Numbered>,
+    pinged: &Notify,
+) -> Result<AnswerPlace, SendError<()>>
 where
     S: StateMachine + Send + 'static,
     E: Env,
 {
-    match answers.clone().try_reserve_owned() {
-        Ok(place) => Ok(place),
-        Err(_) => {
-            shared.serve_accepted();
-            answers.clone().reserve_owned().await
+    if let Ok(place) = answers.clone().try_reserve_owned() {
+        return Ok(place);
+    }
+    shared.serve_accepted();
+    loop {
+        tokio::select! {
+            biased;
+            place = answers.clone().reserve_owned() => return place,
+            () = shared.env.sleep_until(shared.env.now().plus_ns(shared.limits.keepalive_ns)) => pinged.notify_one(),
         }
     }
 }

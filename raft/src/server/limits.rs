@@ -64,8 +64,8 @@ pub struct Limits {
     /// Time limit for each of these: looking up a peer's name, connecting to one of its addresses, and the handshake, no
     /// matter which side dialled. Default: the longest election timeout.
     pub handshake_ns: u64,
-    /// If nothing is sent on a connection for so long, a ping follows, at the latest after twice this time. Default: half
-    /// of the longest election timeout.
+    /// If nothing is sent on a connection for so long, a ping follows, at the latest after twice this time. A client
+    /// gets pings at this interval while its next request is not read. Default: half of the longest election timeout.
     pub keepalive_ns: u64,
     /// A connection on which nothing arrives for so long is closed. Default: twice the longest election timeout.
     pub idle_ns: u64,

@@ -196,3 +196,33 @@ async fn a_client_that_reads_nothing_does_not_keep_the_state_machine() {
     assert!(matches!(deaf.hear().await, Some(Incoming::Ping)));
     assert!(matches!(deaf.hear().await, Some(Incoming::Reply { id: 1, reply: Reply::Answered { .. } })));
 }
+
+/// The ping stands behind a request that finds no place, so the server does not read it.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_client_whose_requests_take_all_places_hears_that_the_server_is_alive() {
+    let mut setup = Setup::single();
+    (setup.limits.session_requests_max, setup.limits.write_ns, setup.limits.handshake_ns) = (2, HOUR, HOUR);
+    let (machine, has_begun, end) = slow();
+    let (server, outside) = piped::start_with(|boot| config(&setup, boot, machine), &folder("no-place"), 1 << 16, None).await;
+    until("a leader", || server.look(|node| node.core().is_some_and(|core| core.commit_index() > LogIndex(0)))).await;
+    let Reply::Registered { session } = server.call(Request::Register).await else { panic!("found no session, expected one") };
+
+    let mut client = Raw::on(outside.dial());
+    client.say(&hello_bytes(&hello(None))).await;
+    assert!(matches!(client.hear().await, Some(Incoming::Hello(_))));
+    let command = Request::Command { session, sequence: 1, first_outstanding: 1, command: Bytes::from_static(b"wait") };
+    client.say(&request_bytes(0, &command)).await;
+    begins(has_begun).await;
+    let mut bytes = BytesMut::from_iter((1..=4).flat_map(|id| request_bytes(id, &Request::LocalQuery { query: Bytes::new() })));
+    codec::encode_ping(&mut bytes);
+    client.say(&bytes).await;
+    for _ in 0..3 {
+        assert_eq!(client.hear().await, Some(Incoming::Ping));
+    }
+
+    end.send(()).expect("the command waits");
+    let mut answered = 0;
+    while answered < 5 {
+        answered += u32::from(client.hear().await.expect("an open connection") != Incoming::Ping);
+    }
+}
