@@ -88,3 +88,26 @@ async fn a_query_that_was_waited_for_is_repeated_on_the_next_connection() {
         assert!(in_time("the end of the query", asked).await.expect("no panic"), "{way:?}");
     }
 }
+
+#[tokio::test(flavor = "current_thread")]
+async fn a_member_that_cannot_be_reached_has_no_turn() {
+    let (client, mut dialled, clock) = client(2);
+    let mut connections = [accept(&mut dialled).await, accept(&mut dialled).await];
+    connections.sort_by_key(|(node, _)| *node);
+    let [(_, mut raw), _silent] = connections;
+    // The first handshake of member 2 has failed by then, and a query would wait for the second one.
+    pass_ms(&clock, 1_100).await;
+    assert_eq!(Vec::from_iter(client.troubles().into_keys()), [NodeId(2)]);
+    let member = tokio::spawn(async move {
+        while let Some(Incoming::Request { id, .. }) = raw.hear().await {
+            reply(&mut raw, id, &ANSWER).await;
+        }
+    });
+    for way in [None, None, Some(Reading::AnyMember), Some(Reading::AnyMember)] {
+        let asked = read(&client, way);
+        clock.pass(0).await;
+        assert!(asked.is_finished(), "found a query that waits, expected the answer of member 1: {way:?}");
+        assert!(asked.await.expect("no panic"));
+    }
+    member.abort();
+}

@@ -58,7 +58,8 @@ impl<E: Env> ClusterClient<E> {
         let mut patience_ns = Errand::default().patience_ns();
         let earlier = &mut Attempts::new();
         let first = shared.next_turn();
-        for turn in first.. {
+        for asked in 1_usize.. {
+            let turn = first.wrapping_add(asked - 1);
             match shared.ask_member(turn, patience_ns, until, Request::LocalQuery { query: query.clone() }, earlier).await {
                 Ok(Reply::Answered { applied, output }) => return Ok((applied, output)),
                 Ok(Reply::Refused(Refused::TooLarge)) => return Err(Failure::Refused(Refused::TooLarge)),
@@ -66,7 +67,7 @@ impl<E: Env> ClusterClient<E> {
                 Err(Unanswered::Unknown) => patience_ns = patience_ns.saturating_add(patience_ns / 4),
                 _ => {}
             }
-            let has_asked_all = (turn + 1 - first).is_multiple_of(lock(&shared.members).len());
+            let has_asked_all = asked.is_multiple_of(lock(&shared.members).len());
             if has_asked_all && shared.env.now() < until {
                 shared.env.sleep_until(shared.env.now().plus_ns(PAUSE_NS).min(until)).await;
             }
@@ -81,10 +82,10 @@ impl<E: Env> ClusterClient<E> {
 impl<E: Env> ClientState<E> {
     /// The turn of the member that gets the next query.
     pub(super) fn next_turn(&self) -> usize {
-        self.turn.fetch_add(1, Ordering::Relaxed) % lock(&self.members).len().max(1)
+        self.turn.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Sends a query to the member whose turn it is.
+    /// Sends a query to the member whose turn it is. Members that cannot be reached have no turn, unless none can be reached.
     pub(super) async fn ask_member(
         &self,
         turn: usize,
@@ -95,7 +96,11 @@ impl<E: Env> ClientState<E> {
     ) -> Result<Reply, Unanswered> {
         let member = {
             let members = lock(&self.members);
-            turn.checked_rem(members.len()).map(|at| Arc::clone(&members[at])).ok_or(Unanswered::NeverSent)?
+            let mut able = Vec::from_iter(members.iter().filter(|member| member.client.trouble().is_none()));
+            if able.is_empty() {
+                able.extend(members.iter());
+            }
+            turn.checked_rem(able.len()).map(|at| Arc::clone(able[at])).ok_or(Unanswered::NeverSent)?
         };
         member.ask(request, patience_ns.min(until.0.saturating_sub(self.env.now().0)), earlier).await
     }
