@@ -22,7 +22,7 @@ use super::tasks::Tasks;
 use super::wire::kind_of;
 use crate::applier::StateMachine;
 use crate::message::Message;
-use crate::process::Input;
+use crate::process::{Input, Label as _, Lane};
 use crate::types::{LocalTime, NodeId};
 
 /// The peer of a connection, and the resources that the connection uses.
@@ -127,15 +127,24 @@ impl<S: StateMachine + Send + 'static, E: Env> Writer<'_, S, E> {
     }
 
     /// Encodes messages from the lanes, up to the size of one write.
+    ///
+    /// A write grows beyond that size until it has a frame of the bulk lane, if one waits. Otherwise control messages that fill a slow
+    /// link would starve that lane. The frame cannot go ahead of them, because bulk never overtakes a control message.
     fn fill(&mut self) {
         let limits = &self.shared.limits;
         let mut frames = 0;
-        while self.bytes.len() < limits.write_bytes {
+        // The write may grow by a full control lane, and by as many messages that come meanwhile.
+        let mut extra = limits.control_messages_max.saturating_mul(2);
+        while self.bytes.len() < limits.write_bytes || (extra > 0 && self.lanes.has_bulk()) {
+            extra -= usize::from(self.bytes.len() >= limits.write_bytes);
             if let Some(message) = self.lanes.next(self.parts.is_some()) {
                 if kind_of(&message.body) > self.kinds {
                     add(&self.shared.counters.dropped_unknown, 1);
                 } else if codec::fits_a_frame(&message, &limits.codec) {
                     frames += self.put(&message);
+                    if message.lane() == Lane::Bulk {
+                        extra = 0;
+                    }
                 } else {
                     // The server's start checks that the engine creates no message that is too long.
                     self.parts = Parts::new(&message, &limits.codec).ok();
@@ -146,6 +155,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Writer<'_, S, E> {
                     self.parts = None;
                 }
                 frames += 1;
+                extra = 0;
             } else {
                 break;
             }

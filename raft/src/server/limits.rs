@@ -38,7 +38,8 @@ pub struct Limits {
     pub bulk_messages_max: usize,
     /// Payload bytes of those messages. A single message may exceed it. Appends in flight stay below it. Default 16 MiB.
     pub bulk_bytes_max: u64,
-    /// Bytes that are handed to the stream at once. Control messages wait for no more than these. Default 64 KiB.
+    /// Bytes that are handed to the stream at once. Control messages wait for no more bulk than these and one part. A write
+    /// that control messages alone would fill grows until it has one part of bulk. Default 64 KiB.
     pub write_bytes: usize,
     /// Connections that have not identified yet. Default 64.
     pub strangers_max: usize,

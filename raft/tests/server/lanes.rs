@@ -165,6 +165,43 @@ async fn appends_that_heartbeats_pass_are_sent_once() {
     no_task_is_left().await;
 }
 
+/// Reads make heartbeats faster than the follower takes them, so the control lane always holds more than one write.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn appends_advance_while_heartbeats_fill_the_link() {
+    const CONTROL_MAX: usize = 256;
+    let mut setup = Setup::with_learner("node 2");
+    (setup.limits.write_ns, setup.limits.idle_ns, setup.limits.handshake_ns) = (HOUR, HOUR, HOUR);
+    (setup.limits.write_bytes, setup.limits.control_messages_max) = (1 << 10, CONTROL_MAX);
+    let (server, mut outside) = piped::start(&setup, &folder("lanes-starved"), 1 << 10).await;
+    let mut follower = Follower::greet(in_time("a dial", outside.dialled.recv()).await.expect("a pipe")).await;
+    leads(&server, 1).await;
+    let Reply::Registered { session } = in_time("a session", server.call(Request::Register)).await else {
+        panic!("found another answer to a registration")
+    };
+    follower.follow_to(LogIndex(2)).await;
+    let make_heartbeats = async |count| {
+        for _ in 0..count {
+            in_time("an answer", server.call(Request::Query { query: Default::default() })).await;
+        }
+    };
+    make_heartbeats(2 * CONTROL_MAX).await;
+    // An append in one frame, and one in three parts.
+    for (sequence, bytes) in [(1, 10), (2, 40_000)] {
+        in_time("an answer", server.call(put(session, sequence, "key", &vec![7; bytes]))).await;
+    }
+    let mut frames = 0;
+    while follower.matched < LogIndex(4) {
+        make_heartbeats(2).await;
+        let (_, said) = follower.next().await;
+        follower.answer(said).await;
+        frames += 1;
+        assert!(frames < 16 * CONTROL_MAX, "found {frames} frames, expected both appends among them");
+    }
+    drop(follower);
+    assert_eq!(in_time("a shutdown", server.shutdown()).await.tasks_left, 0);
+    no_task_is_left().await;
+}
+
 /// The clock stands still, so neither a heartbeat nor a ping wakes the writer between two parts.
 #[tokio::test(flavor = "current_thread")]
 async fn the_parts_of_a_large_append_follow_each_other_at_once() {
