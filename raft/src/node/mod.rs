@@ -295,7 +295,7 @@ impl<S: StateMachine> Node<S> {
             NodePhase::Running(running) => {
                 let Some(news) = running.snapshots.disk_done(&self.config, op, result) else { return false };
                 // A disk whose writes hang may still serve reads from the page cache.
-                if !matches!(result, Ok(DiskReply::Bytes(_))) {
+                if matches!(result, Ok(DiskReply::Done)) {
                     running.core.disk_worked(now);
                 }
                 if let Some(news) = news {

@@ -112,8 +112,8 @@ mod progress {
             for at in begin..end {
                 match self.events[at] {
                     Event::Sent(sent) => probe = Some(sent),
-                    Event::Answered { round, .. } if self.upto(at).checkpoint().is_some_and(|(since, _)| round >= since) => {
-                        probe = None;
+                    Event::Answered { round, tail } if self.upto(at).checkpoint().is_some_and(|(since, _)| round >= since) => {
+                        probe = probe.filter(|end| *end <= tail);
                     }
                     _ => {}
                 }

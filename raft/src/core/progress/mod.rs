@@ -191,11 +191,8 @@ impl Progress {
         };
         match &mut self.mode {
             Mode::Snapshot(shipment) => shipment.heartbeat_answered(),
-            Mode::Probe { waiting } => {
-                let lost = waiting.is_some();
-                self.mode = Mode::Probe { waiting: None };
-                lost
-            }
+            // The answer to a probe that has arrived waits for the follower's disk. If it gets lost, a heartbeat replaces it.
+            Mode::Probe { waiting } => waiting.take_if(|probe| tail < probe.end).is_some(),
             Mode::Replicate { .. } => {
                 // All that was sent before the heartbeat should have arrived before it.
                 let lost = tail.next() < sent_before && tail.next() < self.next && self.matched < sent_before.prev();

@@ -24,18 +24,20 @@ expect 2 leader
 propose 2 c
 durable 2
 drop 2->1 all
-drop 2->3 #1
+# The first append gets lost. A heartbeat shows that, and the next append has both entries.
+drop 2->3 all
+heartbeat 2
 deliver 2->3
-expect 3 log 1 2
+deliver 3->2
+deliver 2->3
+expect 3 log 1 2 2
 # The first write, 1.2, is durable.
 durable 3 first 1
 expect 3 disk 1 1
 heartbeat 2
-deliver 2->3 #1
+deliver 2->3
 deliver 3->2
 expect 2 commit 0
-deliver 2->3
-expect 3 log 1 2 2
 # The second, 1.3: both are on the disk, and about to be cut off.
 durable 3 first 1
 expect 3 disk 1 1 1

@@ -1,8 +1,8 @@
 //! The pipelines of leaders: the appends under way to one follower keep to `inflight_appends_max` and `inflight_bytes_max`.
 //!
 //! The judge counts what leaves and what is acknowledged. It begins when a follower has answered the first append of a
-//! replication session, because from then on entries stream out. Not here: the engine's own count
-//! (`squall_raft::core::inflight`).
+//! replication session, because from then on entries stream out. Within a session, an append is repeated only if the answer to a
+//! heartbeat lacks its entries. Not here: the engine's own count (`squall_raft::core::inflight`).
 
 use std::collections::VecDeque;
 
@@ -26,6 +26,8 @@ struct Pipeline {
     /// The leader's term, the follower's incarnation and the number of the replication session.
     session: (u64, u32, u32),
     streams: bool,
+    /// The last index of the latest append of the session, unless the answer to a heartbeat has lacked it.
+    not_lost: u64,
     /// The latest term with an acknowledgement, the follower's last incarnation in it, and the highest index of that one.
     acknowledged: (u64, Incarnation, u64),
     /// The same term, and the highest index of any incarnation in it.
@@ -53,17 +55,21 @@ impl Pipelines {
     /// Judges an append that leaves a leader.
     #[inline]
     pub fn sent(&mut self, node: u64, message: &Message) -> Option<Box<Violation>> {
-        let Body::Append { entries, .. } = &message.body else { return None };
+        let Body::Append { prev, entries, .. } = &message.body else { return None };
         let to = message.envelope.to;
         let session = (message.envelope.term.0, to.incarnation.0, message.envelope.session);
         let to = to.node.0;
         let (appends_max, bytes_max) = (self.appends_max, self.bytes_max);
         let pipeline = self.between(node, to)?;
         if pipeline.session != session {
-            (pipeline.session, pipeline.streams) = (session, false);
+            (pipeline.session, pipeline.streams, pipeline.not_lost) = (session, false, 0);
             pipeline.under_way.clear();
         }
         let end = entries.last()?.id.index.0;
+        if prev.index.0 < std::mem::replace(&mut pipeline.not_lost, end) {
+            let again = format!("sends the entries behind {prev} to node {to} again, and no answer has shown them as lost");
+            return super::broken(Property::Bounded, node, &again);
+        }
         let (appends, bytes) = (pipeline.under_way.len() as u64, pipeline.under_way.iter().map(|(_, bytes)| bytes).sum::<u64>());
         pipeline.under_way.push_back((end, message.payload_bytes()));
         (pipeline.streams && (appends >= appends_max || bytes >= bytes_max)).then(|| {
@@ -107,6 +113,9 @@ impl Pipelines {
         if pipeline.session.0 != term {
             return;
         }
+        if matches!(message.body, Body::HeartbeatAck { tail, .. } if tail.0 < pipeline.not_lost) {
+            pipeline.not_lost = 0;
+        }
         while pipeline.under_way.pop_front_if(|(end, _)| *end <= matched.0).is_some() {}
         let answers = matches!(message.body, Body::Appended { .. }) && pipeline.session.2 == session;
         if !pipeline.streams && answers && pipeline.under_way.is_empty() {
@@ -145,9 +154,19 @@ mod tests {
     }
 
     #[test]
+    fn an_append_is_repeated_only_if_a_heartbeat_shows_it_as_lost() {
+        for (tail, may_repeat) in [(4, true), (5, false)] {
+            let mut pipelines = pipelines();
+            assert!(pipelines.sent(1, &append(1, 5, 1)).is_none());
+            pipelines.took(1, 2, &message(1, Body::HeartbeatAck { tail: LogIndex(tail), matched: LogIndex(0) }));
+            assert_eq!(pipelines.sent(1, &append(1, 5, 1)).is_none(), may_repeat);
+        }
+    }
+
+    #[test]
     fn a_stream_keeps_to_its_limits() {
         let mut pipelines = pipelines();
-        assert!((1..9).all(|index| pipelines.sent(1, &append(1, index, 1)).is_none()), "probes may be repeated");
+        assert!((1..9).all(|index| pipelines.sent(1, &append(1, index, 1)).is_none()), "the stream has not begun");
         pipelines.took(1, 2, &appended(1, 8));
         assert!(pipelines.sent(1, &append(1, 9, 10)).is_none() && pipelines.sent(1, &append(1, 10, 90)).is_none());
         assert!(pipelines.clone().sent(1, &append(1, 11, 0)).is_some());
