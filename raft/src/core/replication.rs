@@ -336,6 +336,10 @@ impl Core {
             refuse(Refusal::Malformed, out); // Each log begins there.
             return;
         }
+        // The earlier process of a renewed member may have answered for the empty folder. A voter must be renewed instead.
+        if prev <= progress.matched && !self.members.current.is_voter(answer.from.node) {
+            progress.matched = LogIndex(0);
+        }
         let is_purged = prev <= self.log.head().index;
         #[cfg(feature = "mutants")]
         let is_purged = is_purged && self.config.bug != Some(crate::mutants::Mutant::S12);

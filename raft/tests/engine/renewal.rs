@@ -67,6 +67,22 @@ fn a_lost_member_votes_again_when_it_has_the_log() {
     assert!(group.leader(99).is_some(), "it counts again");
 }
 
+/// A process whose disk hangs cannot be stopped at once, and it answers heartbeats under any later incarnation.
+#[test]
+fn a_member_gets_the_whole_log_though_its_earlier_process_has_answered() {
+    let mut group = with_a_loss();
+    renew(&mut group);
+    group.is_down[2] = false;
+    group.loses = |message| message.envelope.to.node == LOST && !matches!(message.body, Body::Heartbeat { .. });
+    group.wake(0);
+    group.loses = |_| false;
+    let life = incarnation(&group);
+    start_anew(&mut group, life);
+    (0..9).for_each(|_| group.tick());
+    assert!(is_renewed(&mut group));
+    assert_eq!(group.told(2), b"-one-");
+}
+
 /// It does not know whom it had voted for, and whose entries it had acknowledged.
 #[test]
 fn it_never_acts_as_what_it_was_before() {
