@@ -307,7 +307,7 @@ impl<S: StateMachine> Running<S> {
     #[inline(always)] // The outcome then stays in registers.
     pub(super) fn publish(&mut self, applied: Applied, out: &mut Effects<Node<S>>) {
         let Applied { id, bytes, outcome, digest, began, expired } = applied;
-        self.snapshots.note_applied(bytes);
+        self.snapshots.schedule.note_applied(bytes);
         if self.seat.here().is_some_and(|applier| applier.witness().is_some()) {
             return; // Nothing happened.
         }

@@ -59,10 +59,11 @@ impl<S: StateMachine> Node<S> {
         ensure!(!is_due || running.seat.has_job(), "found index {} committed, and no job that applies it", applied.next());
         running.snapshots.audit(&self.config, applied)?;
         running.snapshots.audit_operations()?;
-        // Beside those that are retained, one may wait for the next, and each follower may be getting an old one.
+        // Beside those that are retained, the core may offer an old one, and each follower may be getting one.
         let retained = self.config.raft.snapshots.retained as usize;
         let kept = running.snapshots.kept_up_to(running.settled());
-        let kept_max = retained.saturating_add(1 + core.shipments().count());
+        let offers_old = running.snapshots.kept_up_to(core.snapshot().index) < kept;
+        let kept_max = retained.saturating_add(usize::from(offers_old) + core.shipments().count());
         ensure!(
             kept <= kept_max || core.lacks_state() || running.snapshots.is_restoring(),
             "found {kept} snapshots on the disk, expected at most {kept_max}"
@@ -107,7 +108,7 @@ impl<S: StateMachine> Node<S> {
             ("files that only need to be removed", running.snapshots.garbage() + self.store.purged_segments()),
         ];
         let is_receiving = running.snapshots.under_way().is_some_and(|snapshot| snapshot.work == Work::Receiving);
-        let is_due = running.snapshots.is_due(running.seat.applied());
+        let is_due = running.snapshots.schedule.is_due(running.seat.applied());
         waits.push(("snapshots behind a transfer", usize::from(is_receiving && is_due)));
         if let Role::Leader(leader) = running.core.role() {
             let in_flight = leader.followers.iter().filter_map(|(_, progress)| progress.inflight());

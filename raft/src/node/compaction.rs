@@ -35,7 +35,6 @@ impl<S: StateMachine> Node<S> {
                 }
                 self.step(now, core::Input::Snapshot(SnapshotInput::Kept { last, purge_to }), out);
                 if let NodePhase::Running(running) = &mut self.phase {
-                    running.remove_old_snapshots(&self.config.raft);
                     running.snapshots.answer(last.index, out);
                 }
             }
@@ -77,8 +76,6 @@ impl<S: StateMachine> Node<S> {
     ) {
         let NodePhase::Running(running) = &mut self.phase else { return };
         if asked.is_some() {
-            // A follower that gets one snapshot after another may never take its own.
-            running.remove_old_snapshots(&self.config.raft);
             running.snapshots.answer(header.last.index, out);
         }
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
@@ -108,14 +105,11 @@ impl<S: StateMachine> Node<S> {
         if let Some(applier) = running.seat.here().filter(|applier| is_news && applier.witness().is_none()) {
             out.observe(Observation::Restored { index: applier.applied(), digest: applier.digest() });
         }
-        if asked.is_some() && running.may_remove_snapshots() {
-            running.remove_old_snapshots(&self.config.raft); // The core no longer offers the one before.
-        }
         // The state may come from a database. Followers and `squall wal revive` need a snapshot of the purged entries.
         let is_offered = running.core.log().head().index > LogIndex(0) && running.core.snapshot() == header.last;
         let is_uncovered = is_offered && running.snapshots.len_of(header.last).is_none();
         if running.core.log().is_damaged() || is_uncovered {
-            running.snapshots.take_soon();
+            running.snapshots.schedule.take_soon();
         }
         self.follow_up(now, out);
     }
@@ -134,7 +128,7 @@ impl<S: StateMachine> Node<S> {
             self.feed_witnesses(now, out);
         }
         let NodePhase::Running(running) = &mut self.phase else { return };
-        // Snapshots pile up while they are ahead of the durable log, and an idle node takes no further one.
+        // Before the next file is begun, because the disk may have no room for both.
         if running.snapshots.has_surplus(self.config.raft.snapshots.retained) && running.may_remove_snapshots() {
             running.remove_old_snapshots(&self.config.raft);
         }
@@ -171,7 +165,7 @@ impl<S: StateMachine> Node<S> {
             if running.seat.here().is_some_and(|applier| applier.machine().persisted().is_some()) {
                 running.snapshots.answer(last.index, out);
             } else {
-                running.snapshots.take_no_more();
+                running.snapshots.schedule.take_no_more();
                 self.tell_of_no_snapshot(last, out);
             }
         }
@@ -191,7 +185,7 @@ impl<S: StateMachine> Running<S> {
         self.core.durable_log().index.min(self.core.commit_index())
     }
 
-    /// Removes the snapshots that newer ones replace. One that is being sent stays until the next call. So does the one that the
+    /// Removes the snapshots that newer ones replace. One that is being sent stays. So does the one that the
     /// core offers: it may have ignored a leader's newer one during a campaign.
     fn remove_old_snapshots(&mut self, config: &Config) {
         let settled = self.settled();

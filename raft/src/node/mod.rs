@@ -394,6 +394,9 @@ impl<S: StateMachine> Node<S> {
         };
         #[cfg(feature = "mutants")]
         running.seat.plant(self.config.raft.bug, now);
+        if running.snapshots.lack_room() {
+            running.snapshots.schedule.free_a_segment(&self.store);
+        }
         if running.applies_at_once(&self.config.raft, self.pace) {
             running.apply_committed(&mut self.store, out);
         } else {
@@ -410,7 +413,9 @@ impl<S: StateMachine> Node<S> {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let Running { core, seat, outbox, waiting, snapshots, .. } = &mut **running;
         core.evict(&mut EffectSink { store: &mut self.store, outbox, waiting, snapshots, out });
-        if snapshots.is_due(seat.applied()) || snapshots.has_work() || snapshots.has_surplus(self.config.raft.snapshots.retained)
+        if snapshots.schedule.is_due(seat.applied())
+            || snapshots.has_work()
+            || snapshots.has_surplus(self.config.raft.snapshots.retained)
         {
             self.work_on_snapshots(now, out);
         }
@@ -446,7 +451,7 @@ impl<S: StateMachine> core::Output for EffectSink<'_, S> {
             core::Effect::Mend { entries } => self.store.mend(entries),
             core::Effect::ReadPart { to, last, offset } => self.snapshots.want(to, last, offset),
             core::Effect::SnapshotDamaged { last } => self.snapshots.replace(last),
-            core::Effect::SnapshotWanted { covering } => self.snapshots.take_by(covering),
+            core::Effect::SnapshotWanted { covering } => self.snapshots.schedule.take_by(covering),
             core::Effect::KeepPart { asked, part } => self.snapshots.receive(&asked, *part),
             core::Effect::Proposed { ticket: NOBODY, .. } | core::Effect::Refused { ticket: NOBODY, .. } => {}
             core::Effect::Proposed { ticket, id } => self.waiting.add_proposal(id, ticket),

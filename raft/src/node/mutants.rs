@@ -31,7 +31,7 @@ impl<S: StateMachine> Node<S> {
     /// S08: purges the log although the snapshot has only begun.
     pub(super) fn purge_early(&mut self, now: LocalTime, last: LogId, out: &mut Effects<Self>) {
         let NodePhase::Running(running) = &self.phase else { return };
-        if self.config.raft.bug == Some(Mutant::S08) && !running.snapshots.is_due(running.seat.applied()) {
+        if self.config.raft.bug == Some(Mutant::S08) && !running.snapshots.schedule.is_due(running.seat.applied()) {
             self.step(now, core::Input::Snapshot(SnapshotInput::Kept { last, purge_to: last.index }), out);
         }
     }

@@ -5,7 +5,7 @@
 //! the file's place, too.
 //!
 //! The file is made a segment longer than it stays. If the disk refuses that, it will soon be full: the node takes a snapshot at
-//! once, and keeps no more of its log than it must.
+//! once, and keeps no more of its log than it must. Until there is room again, it takes another one whenever that frees a segment.
 //!
 //! Not here: the snapshots ([`super::snapshots`]).
 

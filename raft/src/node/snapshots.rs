@@ -26,7 +26,7 @@ use super::draft::{Draft, Source, Step, piece_of_state};
 use super::request::Reply;
 use super::reserve::Reserve;
 use super::restore::{Restore, Restored};
-use super::schedule::{bytes_between, due_behind};
+use super::schedule::{Schedule, due_behind};
 use super::turns::{PIECES_MAX, Turns};
 use super::{Node, NodeConfig, UnderWay, Work};
 use crate::applier::snapshot::Saving;
@@ -48,10 +48,7 @@ pub(super) type Files = Vec<(LogId, u64)>;
 /// A node's snapshots.
 #[derive(Clone, Debug)]
 pub(super) struct Snapshots<S> {
-    /// The applied index at which the next one is taken.
-    due: LogIndex,
-    /// Payload bytes until the next one is taken.
-    bytes_left: u64,
+    pub schedule: Schedule,
     /// Whole snapshots and their lengths, in the order of their last entries.
     kept: Files,
     /// Requests for a snapshot, with the last entry that each must cover.
@@ -109,8 +106,7 @@ impl<S: StateMachine> Snapshots<S> {
             reserve.want();
         }
         Self {
-            due: due_behind(config, applied),
-            bytes_left: bytes_between(config),
+            schedule: Schedule::behind(config, applied),
             garbage: useless.into_iter().map(|(last, _)| file_name(last)).chain(parts).collect(),
             begun,
             kept,
@@ -162,40 +158,10 @@ impl<S: StateMachine> Snapshots<S> {
         self.kept.iter().find(|(kept, _)| *kept == last).map(|(_, bytes)| *bytes)
     }
 
-    /// Returns whether a snapshot of the state at an index should be taken.
-    #[inline]
-    pub fn is_due(&self, applied: LogIndex) -> bool {
-        applied >= self.due
-    }
-
-    /// Lets the next snapshot be taken as soon as anything is applied.
-    pub const fn take_soon(&mut self) {
-        self.due = LogIndex(1);
-    }
-
-    /// Lets the next snapshot be taken once this index is applied, at the latest.
-    pub fn take_by(&mut self, index: LogIndex) {
-        self.due = self.due.min(index);
-    }
-
-    /// Lets no further snapshot become due by its entries.
-    pub const fn take_no_more(&mut self) {
-        self.due = LogIndex(u64::MAX);
-    }
-
-    /// Notes the payload of an applied entry.
-    #[inline]
-    pub const fn note_applied(&mut self, bytes: u64) {
-        self.bytes_left = self.bytes_left.saturating_sub(bytes);
-        if self.bytes_left == 0 {
-            self.take_soon();
-        }
-    }
-
     /// Returns whether a snapshot of the state at an index is due, and no other one is in its way.
     #[inline]
     pub fn may_take(&self, applied: LogIndex) -> bool {
-        self.is_due(applied)
+        self.schedule.is_due(applied)
             && match &self.draft {
                 None => true,
                 // It has its final name already, and nobody would remove it.
@@ -217,7 +183,7 @@ impl<S: StateMachine> Snapshots<S> {
             return true; // A leader has begun to send one meanwhile.
         }
         self.garbage.extend(self.draft.take().map(|draft| part_name(draft.last)).into_iter().chain(self.reserve.release()));
-        (self.due, self.bytes_left) = (due_behind(config, last.index), bytes_between(config));
+        self.schedule = Schedule::behind(config, last.index);
         self.garbage.extend(self.begun.take().map(|(last, _)| part_name(last)));
         let Some(saving) = saving else { return false };
         #[cfg(feature = "mutants")]
@@ -238,7 +204,7 @@ impl<S: StateMachine> Snapshots<S> {
             return Some(Reply::NothingNew { index: newest });
         }
         self.asked.push((id, applied));
-        self.take_soon();
+        self.schedule.take_soon();
         None
     }
 
@@ -248,7 +214,7 @@ impl<S: StateMachine> Snapshots<S> {
             out.push(Effect::Reply { to, reply: Reply::SnapshotTaken { index: last } });
         }
         if !self.asked.is_empty() {
-            self.take_soon();
+            self.schedule.take_soon();
         }
     }
 
@@ -263,7 +229,7 @@ impl<S: StateMachine> Snapshots<S> {
     #[cold]
     pub fn replace(&mut self, last: LogId) {
         self.damaged.insert(last);
-        self.take_soon();
+        self.schedule.take_soon();
     }
 
     /// Notes that a follower needs a part.
@@ -441,7 +407,7 @@ impl<S: StateMachine> Snapshots<S> {
             // It was removed during the read, and a newer one takes its place.
             _ if self.len_of(last).is_none() && self.kept.last().is_some_and(|(newest, _)| *newest > last) => None,
             _ => {
-                self.take_soon(); // Another snapshot must take its place.
+                self.schedule.take_soon(); // Another snapshot must take its place.
                 None
             }
         };
@@ -454,7 +420,7 @@ impl<S: StateMachine> Snapshots<S> {
         }
         if self.reserve.take_under_way() {
             if self.reserve.done(result.is_ok()) {
-                self.take_soon();
+                self.schedule.take_soon();
             }
             if result.is_err() {
                 self.garbage.extend(self.reserve.release());
@@ -500,7 +466,7 @@ impl<S: StateMachine> Snapshots<S> {
             self.kept.retain(|(last, _)| *last != damaged);
             self.garbage.push(file_name(damaged));
         }
-        self.due = due_behind(config, header.last.index);
+        self.schedule = Schedule::behind(config, header.last.index);
         self.reserve.want();
         Some(News::Restored(applier, header, arriving.asked))
     }
@@ -537,10 +503,10 @@ impl<S: StateMachine> Snapshots<S> {
         self.kept.iter().filter(|(last, _)| last.index <= index).count()
     }
 
-    /// Returns whether more than one snapshot is left beside the retained ones. That one may wait for the next snapshot.
+    /// Returns whether there are more snapshots than the retained ones.
     #[inline]
     pub const fn has_surplus(&self, retained: u32) -> bool {
-        self.kept.len().saturating_sub(1) > retained as usize
+        self.kept.len() > retained as usize
     }
 
     /// Returns whether the newest snapshot is being read for the first time, so that it may still turn out damaged.
@@ -556,9 +522,12 @@ impl<S: StateMachine> Snapshots<S> {
     /// Checks that no snapshot is forgotten, and no whole one is about to be removed.
     pub fn audit(&self, config: &NodeConfig<S>, applied: LogIndex) -> Result<(), String> {
         let latest = due_behind(config, self.kept.last().map_or(applied, |(last, _)| last.index.max(applied)));
-        ensure!(self.due <= latest || config.machine.save(None).is_none(), "found no snapshot due by index {latest}");
+        ensure!(self.schedule.is_due(latest) || config.machine.save(None).is_none(), "found no snapshot due by index {latest}");
         let is_taking = matches!(self.draft, Some(Draft { source: Source::State(..), .. }));
-        ensure!(self.asked.is_empty() || is_taking || self.is_due(applied), "found an order for a snapshot, and none due");
+        ensure!(
+            self.asked.is_empty() || is_taking || self.schedule.is_due(applied),
+            "found an order for a snapshot, and none due"
+        );
         ensure!(self.kept.is_sorted_by(|one, next| one.0 < next.0), "found snapshots out of order");
         let is_kept = |file: &FileName| parse_name(file).is_some_and(|last| self.len_of(last).is_some());
         ensure!(!self.garbage.iter().any(is_kept), "found a snapshot that is both kept and about to be removed");
@@ -587,6 +556,9 @@ impl<S: StateMachine> Snapshots<S> {
         let counted = self.kept_up_to(settled);
         let old = self.kept.drain(..counted.saturating_sub(count));
         let (needed, gone): (Files, Files) = old.partition(|(last, _)| is_needed(*last));
+        if !gone.is_empty() {
+            self.reserve.want(); // The disk may have refused it beside these.
+        }
         self.garbage.extend(gone.into_iter().map(|(last, _)| file_name(last)));
         self.kept.splice(..0, needed);
     }

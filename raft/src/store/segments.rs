@@ -64,6 +64,11 @@ impl Segments {
         self.closed.iter_mut().for_each(|closed| closed.end = closed.end.min(last));
     }
 
+    /// The last index of the first segment that reaches beyond an index.
+    pub(super) fn end_behind(&self, index: LogIndex) -> Option<LogIndex> {
+        self.closed.iter().map(|closed| closed.end).find(|end| *end > index)
+    }
+
     /// Returns whether any segment holds only purged entries.
     #[must_use]
     pub fn has_purged(&self, through: LogIndex) -> bool {

@@ -143,6 +143,16 @@ fn a_repair_removes_the_snapshot_before_it() {
     assert!(!member.files.contains_key(&file_name(id(1))));
 }
 
+/// The disk may have no room for two snapshots beside the next one.
+#[test]
+fn a_follower_removes_its_own_snapshot_when_it_goes_on_from_the_leaders() {
+    let mut member = Member::new(1, 3, Kv::default());
+    follow(&mut member, append(1..=1));
+    member.answers(Request::Snapshot);
+    follow(&mut member, snapshot(3));
+    assert_eq!([1, 3].map(|index| member.files.contains_key(&file_name(id(index)))), [false, true]);
+}
+
 #[test]
 fn a_repair_counts_though_the_node_campaigns() {
     let mut member = Member::new(1, 3, Kv::default());

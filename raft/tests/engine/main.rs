@@ -51,6 +51,8 @@ mod snapshots;
 
 mod late_snapshots;
 
+mod full_disk;
+
 mod folder_syncs;
 
 mod compat_ready;

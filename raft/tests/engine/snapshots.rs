@@ -1,11 +1,10 @@
 //! Snapshots of a single node: taking one on request, starting from it, and bad ones.
 //!
-//! The storm covers clusters, crashes and leaders that send snapshots (`sim/scenarios/snapshots`).
+//! Not here: a disk without room (`full_disk.rs`). The storm covers clusters, crashes and leaders that send snapshots (`sim/scenarios/snapshots`).
 
 use bytes::Bytes;
 use squall_raft::applier::command::Command;
 use squall_raft::applier::kv::{Answer, Kv, Operation};
-use squall_raft::config::Snapshots;
 use squall_raft::entry::{Entry, Payload};
 use squall_raft::membership::Configuration;
 use squall_raft::message::{Body, Envelope, Message, SnapshotPart};
@@ -13,7 +12,6 @@ use squall_raft::node::Work;
 use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::observation::Observation;
 use squall_raft::process::{DiskError, FileName, Input};
-use squall_raft::store::names::reserve_name;
 use squall_raft::store::snapshot::{SnapshotHeader, put_record};
 use squall_raft::types::{ClusterId, LogId, LogIndex, NodeId, Peer, SessionId, Term};
 
@@ -22,7 +20,7 @@ use crate::member::{Member, Told};
 /// A snapshot of version 1, as stored in `testdata`. Every later release must read these bytes.
 const GOLDEN: &[u8] = include_bytes!("../../testdata/snap-v1/snap-0000000000000004-0000000000000001.data");
 
-fn put(value: &'static str) -> Bytes {
+pub fn put(value: &'static str) -> Bytes {
     Operation::Put { key: Bytes::from_static(b"k"), value: Bytes::from_static(value.as_bytes()) }.encode()
 }
 
@@ -31,7 +29,7 @@ fn get() -> Request {
 }
 
 /// A leader that has applied a session and a command.
-fn leader() -> Member<Kv> {
+pub fn leader() -> Member<Kv> {
     let mut member = Member::new(1, 1, Kv::default());
     member.lead();
     member.answers(Request::Register);
@@ -39,21 +37,21 @@ fn leader() -> Member<Kv> {
     member
 }
 
-fn write(member: &mut Member<Kv>, sequence: u64, value: &'static str) {
+pub fn write(member: &mut Member<Kv>, sequence: u64, value: &'static str) {
     let command = Request::Command { session: SessionId(2), sequence, first_outstanding: sequence, command: put(value) };
     assert!(matches!(member.answers(command), Reply::Applied { .. }));
 }
 
-fn value(member: &mut Member<Kv>) -> Option<Answer> {
+pub fn value(member: &mut Member<Kv>) -> Option<Answer> {
     let Reply::Answered { output, .. } = member.answers(get()) else { panic!("it leads") };
     Answer::decode(&output)
 }
 
-fn is(value: &'static str) -> Option<Answer> {
+pub fn is(value: &'static str) -> Option<Answer> {
     Some(Answer::Value(Some(Bytes::from_static(value.as_bytes()))))
 }
 
-fn snapshots(member: &Member<Kv>) -> Vec<FileName> {
+pub fn snapshots(member: &Member<Kv>) -> Vec<FileName> {
     member.files.keys().filter(|name| name.0.starts_with("snap-")).cloned().collect()
 }
 
@@ -112,51 +110,6 @@ fn a_state_machine_without_snapshots_keeps_its_log() {
     assert_eq!(member.node.core().expect("it runs").log().head(), LogId::default());
 }
 
-/// Others take the rest of the disk. The member halts, and is started again each time, as service managers do. Without the room
-/// that it has set aside, it could not start.
-#[test]
-fn a_full_disk_needs_no_person() {
-    let mut member = Member::new(1, 1, Kv::default());
-    member.config.raft.log.segment_bytes = 8 << 10;
-    member.config.raft.snapshots = Snapshots { entries: 40, trailing_entries: 1_000, ..Snapshots::default() };
-    member.restart();
-    member.lead();
-    let Reply::Registered { session } = member.answers(Request::Register) else { panic!("it leads") };
-    let (mut starts, mut written) = (0, 0);
-    while written < 600 {
-        let sequence = written + 1;
-        let command = Request::Command { session, sequence, first_outstanding: sequence, command: put("a value") };
-        member.ask(7, command);
-        member.disk_works();
-        if written == 200 && member.room == usize::MAX {
-            member.room = member.used();
-        }
-        if member.halted.take().is_some() {
-            starts += 1;
-            member.restart();
-            member.lead();
-            assert_eq!(member.halted, None, "it starts on a full disk");
-        } else {
-            written += 1;
-        }
-    }
-    assert!((1..9).contains(&starts), "{starts} starts");
-    assert_eq!(value(&mut member), is("a value"));
-}
-
-/// The disk has no room to set aside, so the member takes another snapshot at once, of the same state. That one fails.
-#[test]
-fn a_failed_snapshot_leaves_an_earlier_one_of_the_same_state() {
-    let mut member = leader();
-    member.room = member.used() + 4_096;
-    member.fails_at = Some((4, DiskError::NoSpace));
-    assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(3) });
-    assert_eq!((member.fails_at, snapshots(&member).len()), (None, 1));
-    member.restart();
-    member.lead();
-    assert_eq!((member.halted, value(&mut member)), (None, is("one")));
-}
-
 /// The log goes on in any case. A snapshot that was begun leaves nothing behind.
 #[test]
 fn a_snapshot_that_cannot_be_written_costs_nothing_else() {
@@ -168,24 +121,6 @@ fn a_snapshot_that_cannot_be_written_costs_nothing_else() {
         write(&mut member, 2, "two");
         assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(4) });
         assert_eq!(snapshots(&member).len(), 1);
-    }
-}
-
-/// Each attempt uses the room that was set aside. A node without any snapshot sets none aside.
-#[test]
-fn room_is_set_aside_again_after_a_failed_snapshot() {
-    let reserved = |member: &Member<Kv>| member.files.get(&reserve_name()).map(Vec::len);
-    let mut member = leader();
-    for (sequence, has_snapshot) in [(2, false), (3, true)] {
-        write(&mut member, sequence, "more");
-        let before = (snapshots(&member), reserved(&member));
-        assert_eq!(before.1.is_some(), has_snapshot);
-        for failing in 0..3 {
-            member.fails_at = Some((failing, DiskError::Io));
-            assert_eq!(member.answers(Request::Snapshot), Reply::Refused(Refused::NoSnapshot));
-            assert_eq!((snapshots(&member), reserved(&member)), before, "operation {failing}");
-        }
-        member.answers(Request::Snapshot);
     }
 }
 
@@ -330,7 +265,7 @@ fn a_follower_that_gets_one_snapshot_after_another_keeps_few() {
         member.input(Input::Message { from: NodeId(2), message: Message { envelope, body } });
         member.disk_works();
         assert_eq!(member.node.applier().expect("it runs").applied(), index);
-        assert!(snapshots(&member).len() <= 2, "{:?}", snapshots(&member));
+        assert_eq!(snapshots(&member).len(), 1, "{:?}", snapshots(&member));
     }
 }
 
@@ -508,7 +443,7 @@ fn snapshots_that_piled_up_behind_a_slow_log_are_removed_when_it_is_durable() {
         member.disk_works_on_snapshots();
     }
     member.disk_works();
-    assert!(matches!(snapshots(&member).len(), 1 | 2), "{:?}", snapshots(&member));
+    assert_eq!(snapshots(&member).len(), 1, "{:?}", snapshots(&member));
 }
 
 /// As a leader, the member would otherwise refuse commands as busy for ever.

@@ -31,7 +31,7 @@ use super::recovery::{Next, Open, Recovery};
 use super::{Options, Output, StoreError, StoreEvent};
 use crate::entry::{Entry, Persist};
 use crate::process::{DiskError, DiskOp, DiskReply, OpId};
-use crate::types::{BootNumber, IoId, LogId};
+use crate::types::{BootNumber, IoId, LogId, LogIndex};
 
 /// Size at which a batch closes. A single value may be larger; it is never split.
 pub const BATCH_BYTES: u64 = 16 << 20;
@@ -243,6 +243,11 @@ impl Wal {
     /// Number of segments that are still there, though the log no longer needs them.
     pub(crate) fn purged_segments(&self) -> usize {
         if let WalState::Open(log) = &self.state { log.purged_segments() } else { 0 }
+    }
+
+    /// The last index of the first full segment that reaches beyond an index.
+    pub(crate) fn segment_end_behind(&self, index: LogIndex) -> Option<LogIndex> {
+        if let WalState::Open(log) = &self.state { log.closed.end_behind(index) } else { None }
     }
 
     /// Takes the end of an operation if it is the batch under way and succeeded, which is nearly always the case. Returns

@@ -1,0 +1,102 @@
+//! A single node whose disk has little or no room: the room that it sets aside, and the snapshots that free more.
+//!
+//! Not here: other snapshots (`snapshots.rs`).
+
+use squall_raft::applier::kv::Kv;
+use squall_raft::config::Snapshots;
+use squall_raft::node::request::{Refused, Reply, Request};
+use squall_raft::process::DiskError;
+use squall_raft::store::names::reserve_name;
+use squall_raft::store::snapshot::file_name;
+use squall_raft::types::{LogId, LogIndex};
+
+use crate::member::Member;
+use crate::snapshots::{is, leader, put, snapshots, value, write};
+
+/// Others take the rest of the disk. The member halts, and is started again each time, as service managers do. Without the room
+/// that it has set aside, it could not start.
+fn goes_on_with_a_full_disk(snapshots: Snapshots) {
+    let mut member = Member::new(1, 1, Kv::default());
+    member.config.raft.log.segment_bytes = 8 << 10;
+    member.config.raft.snapshots = snapshots;
+    member.restart();
+    member.lead();
+    let Reply::Registered { session } = member.answers(Request::Register) else { panic!("it leads") };
+    member.answers(Request::Snapshot);
+    let (mut starts, mut written) = (0, 0);
+    while written < 600 && starts < 9 {
+        let sequence = written + 1;
+        let command = Request::Command { session, sequence, first_outstanding: sequence, command: put("a value") };
+        member.ask(7, command);
+        member.disk_works();
+        if written == 200 && member.room == usize::MAX {
+            member.room = member.used();
+        }
+        if member.halted.take().is_some() {
+            starts += 1;
+            member.restart();
+            member.lead();
+            assert_eq!(member.halted, None, "it starts on a full disk");
+        } else {
+            written += 1;
+        }
+    }
+    assert!((1..9).contains(&starts), "{starts} starts");
+    assert_eq!(value(&mut member), is("a value"));
+}
+
+#[test]
+fn a_full_disk_needs_no_person() {
+    goes_on_with_a_full_disk(Snapshots { entries: 40, trailing_entries: 1_000, ..Snapshots::default() });
+}
+
+/// A start has applied nothing yet, so a snapshot at that moment frees no room.
+#[test]
+fn a_full_disk_needs_no_person_though_the_next_snapshot_is_far_away() {
+    goes_on_with_a_full_disk(Snapshots { entries: 10_000, trailing_entries: 0, ..Snapshots::default() });
+}
+
+/// The crash came between the new snapshot and the removal. The disk may have no room for a third one.
+#[test]
+fn a_start_removes_a_snapshot_that_a_newer_one_has_replaced() {
+    let mut member = leader();
+    member.answers(Request::Snapshot);
+    write(&mut member, 2, "two");
+    member.ask(7, Request::Snapshot);
+    while snapshots(&member).iter().filter(|file| file.0.ends_with(".data")).count() < 2 {
+        assert!(member.disk_works_once());
+    }
+    member.restart();
+    assert_eq!(snapshots(&member), [file_name(LogId::new(1, 4))]);
+}
+
+/// The disk has no room to set aside, so the member takes another snapshot at once, of the same state. That one fails.
+#[test]
+fn a_failed_snapshot_leaves_an_earlier_one_of_the_same_state() {
+    let mut member = leader();
+    member.room = member.used() + 4_096;
+    member.fails_at = Some((4, DiskError::NoSpace));
+    assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(3) });
+    assert_eq!((member.fails_at, snapshots(&member).len()), (None, 1));
+    member.restart();
+    member.lead();
+    assert_eq!((member.halted, value(&mut member)), (None, is("one")));
+}
+
+/// Each attempt uses the room that was set aside. A node without any snapshot sets none aside.
+#[test]
+fn room_is_set_aside_again_after_a_failed_snapshot() {
+    let reserved = |member: &Member<Kv>| member.files.get(&reserve_name()).map(Vec::len);
+    let mut member = leader();
+    for (sequence, has_snapshot) in [(2, false), (3, true)] {
+        write(&mut member, sequence, "more");
+        let before = (snapshots(&member), reserved(&member));
+        assert_eq!(before.1.is_some(), has_snapshot);
+        for failing in 0..3 {
+            member.fails_at = Some((failing, DiskError::Io));
+            assert_eq!(member.answers(Request::Snapshot), Reply::Refused(Refused::NoSnapshot));
+            assert_eq!((snapshots(&member), reserved(&member)), before, "operation {failing}");
+        }
+        member.answers(Request::Snapshot);
+    }
+}
