@@ -22,7 +22,7 @@ use squall_raft::store::snapshot::file_name;
 use squall_raft::types::{LogId, LogIndex, NodeId, Peer, Term};
 
 use super::lone_node::{Jobs, LoneNode, Mishap, OpKind};
-use super::same;
+use super::{full_disks, same};
 use crate::disk::{Disk, Stamp};
 use crate::entropy::v1::{between, mix};
 
@@ -73,6 +73,10 @@ pub(super) fn judge<M: StateMachine>(disk: &Disk, config: &Config, machine: &dyn
     }
     let expected = model.node.applier().map(|applier| (script.last.index, applier.digest()));
     script.vary(&mut model);
+    if script.snapshot.is_some() {
+        full_disks::judge(model.disk(), &config, machine, (script.last, key))
+            .map_err(|error| format!("on a disk that stays full: {error}"))?;
+    }
     let trial = |mishap: Option<(usize, Mishap)>| {
         let mut node = LoneNode::boot(&started, &script.config, machine, key);
         node.mishap = mishap;
@@ -208,7 +212,7 @@ impl Script {
             // Halfway, the leader begins a new replication session. It ignores the answers of the old one.
             session = session.max(u32::from(offset >= file_bytes / 2));
             let part = Box::new(SnapshotPart { last, file_bytes, offset, bytes });
-            deliver(node, Envelope { session, ..self.envelope(last.term) }, Body::Snapshot { part })?;
+            deliver(node, Envelope { session, ..envelope(&self.config, last.term) }, Body::Snapshot { part })?;
             node.node.audit()?;
             if sent >= stalls_for {
                 take_steps(node)?;
@@ -238,16 +242,17 @@ impl Script {
 
     /// Delivers a message, and lets the node work.
     fn send<M: StateMachine>(&self, node: &mut LoneNode<'_, M>, term: Term, body: Body) -> Result<(), String> {
-        deliver(node, self.envelope(term), body).and_then(|()| take_steps(node))
-    }
-
-    fn envelope(&self, term: Term) -> Envelope {
-        let (from, to) = (Peer { node: LEADER, ..Peer::default() }, self.config.me);
-        Envelope { cluster: self.config.cluster, from, to, term, ..Envelope::default() }
+        deliver(node, envelope(&self.config, term), body).and_then(|()| take_steps(node))
     }
 }
 
-fn deliver<M: StateMachine>(node: &mut LoneNode<'_, M>, envelope: Envelope, body: Body) -> Result<(), String> {
+/// The envelope of the scripted leader of a term.
+pub(super) fn envelope(config: &Config, term: Term) -> Envelope {
+    let (from, to) = (Peer { node: LEADER, ..Peer::default() }, config.me);
+    Envelope { cluster: config.cluster, from, to, term, ..Envelope::default() }
+}
+
+pub(super) fn deliver<M: StateMachine>(node: &mut LoneNode<'_, M>, envelope: Envelope, body: Body) -> Result<(), String> {
     node.handle(Input::Message { from: LEADER, message: Message { envelope, body } })
 }
 
@@ -260,7 +265,7 @@ fn take_steps<M: StateMachine>(node: &mut LoneNode<'_, M>) -> Result<(), String>
 }
 
 /// Returns the last index of the snapshot that the node says it has taken.
-fn order_snapshot<M: StateMachine>(node: &mut LoneNode<'_, M>) -> Result<Option<LogIndex>, String> {
+pub(super) fn order_snapshot<M: StateMachine>(node: &mut LoneNode<'_, M>) -> Result<Option<LogIndex>, String> {
     node.settle()?;
     let (heard, boots) = (node.told.len(), node.boots);
     node.handle(Input::Request { id: RequestId(1), request: Request::Snapshot })?;
@@ -272,7 +277,7 @@ fn order_snapshot<M: StateMachine>(node: &mut LoneNode<'_, M>) -> Result<Option<
     }
 }
 
-fn entries_behind(prev: LogId, term: Term, payloads: impl IntoIterator<Item = Payload>) -> Entries {
+pub(super) fn entries_behind(prev: LogId, term: Term, payloads: impl IntoIterator<Item = Payload>) -> Entries {
     let entry = |(index, payload)| Entry { id: LogId { term, index: LogIndex(index) }, payload };
     (prev.index.0 + 1..).zip(payloads).map(entry).collect()
 }

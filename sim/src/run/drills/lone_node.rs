@@ -65,7 +65,9 @@ pub(super) struct LoneNode<'a, M: StateMachine> {
     job: Option<Job<M>>,
     /// True if an operation of this boot has failed.
     may_halt: bool,
-    /// True if that was a sync of the folder. The kernel may have dropped any new name, and no later sync would tell.
+    /// The last boot that may halt, once the disk is full.
+    full_until_boot: Option<u32>,
+    /// True if a failed operation was a sync of the folder. The kernel may have dropped any new name, and no later sync would tell.
     must_halt: bool,
     key: u64,
     draws: u64,
@@ -91,6 +93,7 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
             effects,
             job: None,
             may_halt: false,
+            full_until_boot: None,
             must_halt: false,
             key,
             draws: 0,
@@ -99,6 +102,12 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
 
     pub fn disk(&self) -> &Disk {
         self.device.disk()
+    }
+
+    /// Lets others take the rest of the disk. The node may halt so many times.
+    pub fn fill_disk(&mut self, halts_max: u32) {
+        self.device.inflict(2, DiskFault::Full { free_bytes: 0 });
+        self.full_until_boot = Some(self.boots + halts_max - 1);
     }
 
     /// Draws a number below a bound.
@@ -202,7 +211,7 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
         }
         match halt {
             None => Ok(()),
-            Some(reason) if !self.may_halt => Err(format!("halts: {reason}")),
+            Some(reason) if !self.may_halt && self.full_until_boot < Some(self.boots) => Err(format!("halts: {reason}")),
             Some(_) => {
                 let loses_power = self.draw(2) == 0;
                 self.restart(loses_power);

@@ -5,16 +5,18 @@
 //!        +-> starts that meet an error or lose power, one after the other: the same log
 //!        +-> revive: the same state in a new cluster
 //!        +-> a whole node catches up with a leader, while one operation goes wrong: the same state
+//!        +-> that node's disk is full for ever: it makes room, and goes on
 //! ```
 //!
 //! Copies of running nodes' disks lose power, too (`outages`). In every run, copies of their cores hear `forgeries` and hold `rehearsals`.
 //! Copies of `idle` nodes show what their work costs, and carry out orders. New `stores` must agree with a model.
 //! The nodes notice nothing of it, and it is no part of the trace.
-//! Not here: faults of running nodes ([`super::faults`]). Read next: `copy`, `repair`, `mishaps`, `revival`, `catch_ups`, `outages`.
+//! Not here: faults of running nodes ([`super::faults`]). Read next: `copy`, `repair`, `mishaps`, `revival`, `catch_ups`, `full_disks`, `outages`.
 
 mod catch_ups;
 mod copy;
 pub(super) mod forgeries;
+mod full_disks;
 pub(super) mod idle;
 mod lone_node;
 mod mishaps;

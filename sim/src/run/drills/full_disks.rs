@@ -1,0 +1,57 @@
+//! A drill of a whole node: others take the rest of its disk for ever, and a scripted leader goes on sending entries.
+//!
+//! The node may halt, and is started again. It must make room by snapshots, though its settings ask for none. A run cannot show
+//! that, because its disks get their room back. Not here: the node ([`super::lone_node`]).
+
+use squall_raft::applier::StateMachine;
+use squall_raft::config::Config;
+use squall_raft::entry::Payload;
+use squall_raft::message::Body;
+use squall_raft::types::LogId;
+
+use super::catch_ups::{deliver, entries_behind, envelope, order_snapshot};
+use super::lone_node::LoneNode;
+use crate::disk::Disk;
+
+/// Each entry takes a sector, so a segment holds about six.
+const SEGMENT_BYTES: u64 = 4_096;
+
+/// The entries behind the last snapshot before the disk is full, and the entries afterwards.
+const ENTRIES: u64 = 24;
+
+/// The most starts after the first one.
+const RESTARTS_MAX: u32 = 3;
+
+/// Holds the drill with the disk of a follower. Its log ends with `last`, and a snapshot covers all of it.
+pub(super) fn judge<M: StateMachine>(
+    disk: &Disk,
+    config: &Config,
+    machine: &dyn Fn() -> M,
+    (mut last, key): (LogId, u64),
+) -> Result<(), String> {
+    let mut config = config.clone();
+    (config.log.segment_bytes, config.log.preallocate) = (SEGMENT_BYTES, true);
+    (config.snapshots.entries, config.snapshots.bytes, config.snapshots.trailing_entries) = (0, 0, key % 2 * ENTRIES);
+    let mut node = LoneNode::boot(disk, &config, machine, key);
+    node.settle()?;
+    append(&mut node, &config, &mut last)?;
+    order_snapshot(&mut node)?;
+    (0..ENTRIES).try_for_each(|_| append(&mut node, &config, &mut last))?;
+    node.fill_disk(RESTARTS_MAX);
+    (0..ENTRIES).try_for_each(|_| append(&mut node, &config, &mut last))
+}
+
+/// Sends one more entry, and sends it again after each start.
+fn append<M: StateMachine>(node: &mut LoneNode<'_, M>, config: &Config, last: &mut LogId) -> Result<(), String> {
+    let (prev, commit) = (*last, last.index.next());
+    last.index = commit;
+    loop {
+        let (boots, entries) = (node.boots, entries_behind(prev, prev.term, [Payload::Noop]));
+        deliver(node, envelope(config, prev.term), Body::Append { prev, entries, commit })?;
+        node.settle()?;
+        if node.boots == boots {
+            let durable = node.node.core().map(|core| core.durable_log().index);
+            return super::same("the last durable index", durable, Some(commit));
+        }
+    }
+}
