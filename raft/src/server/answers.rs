@@ -4,8 +4,6 @@
 //! client that asks much and reads slowly has only one long answer in memory. All long answers together have a limit as
 //! well. An answer that finds no room waits in line, and is not in memory meanwhile.
 //!
-//! Consensus has to wait while the node answers. So a batch of answers ends with the first one that is long or late.
-//!
 //! Answers to commands are made when the commands are applied, even if the client does not read them. Those of one client
 //! may take a quarter of their room. An answer without room is replaced by `Reply::Unknown`, and the client may ask again
 //! with the same number.
@@ -30,12 +28,6 @@ use super::stats::{Counters, add};
 use crate::applier::StateMachine;
 use crate::node::request::{Refused, Reply};
 use crate::process::RequestId;
-
-/// The time after which a batch of answers to queries ends, even if more queries wait.
-const BATCH_NS: u64 = 5_000_000;
-
-/// The pause behind such a batch. A mere yield is not enough: the node's lock is not fair, and a busy runtime seldom checks its timers.
-const PAUSE_NS: u64 = 100_000;
 
 /// An answer for a client.
 #[derive(Debug)]
@@ -201,19 +193,12 @@ pub(super) async fn send_all<S, E>(
                 None => return,
             },
         };
-        // Only queries take time, so a batch without a turn reads no clock.
-        let until = turn.is_some().then(|| shared.env.now().plus_ns(BATCH_NS));
-        let is_late = || until.is_some_and(|until| shared.env.now() >= until);
         let mut batch;
-        (batch, left) = shared.answer(first, turn, || if is_late() { None } else { answers.try_recv().ok() });
-        let must_pause = !answers.is_empty() && is_late();
+        (batch, left) = shared.answer(first, turn, || answers.try_recv().ok()).await;
         let Some(last) = batch.pop() else { continue };
         batch.iter().for_each(|ready| speaker.encode(ready));
         if !speaker.finish(last).await {
             return;
-        }
-        if must_pause {
-            shared.env.sleep_until(shared.env.now().plus_ns(PAUSE_NS)).await;
         }
     }
 }
@@ -247,11 +232,8 @@ where
                     return false;
                 }
                 // The new answer may be longer than the one that the room was taken for. The difference is not counted.
-                let turn = self.wait_for(self.shared.turn()).await;
-                if turn.is_none() {
-                    return false;
-                }
-                last.reply = self.shared.answer_one(turn, *ticket, query);
+                let Some(turn) = self.wait_for(self.shared.turn()).await else { return false };
+                last.reply = self.shared.answer_one(&turn, *ticket, query).await;
             }
         }
         self.encode(&last);

@@ -53,6 +53,8 @@ mod shared_node;
 
 mod applying;
 
+mod querying;
+
 mod handshake;
 
 mod connection;
@@ -290,7 +292,10 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         self.shared.request(request, ReplyTo::Caller(caller));
         match answer.await {
             Ok(Answer::Reply(reply, _)) => reply,
-            Ok(Answer::Query(id, query)) => self.shared.answer_one(self.shared.turn().await, id, &query),
+            Ok(Answer::Query(id, query)) => match self.shared.turn().await {
+                Some(turn) => self.shared.answer_one(&turn, id, &query).await,
+                None => Reply::Unknown,
+            },
             Err(_) => Reply::Unknown,
         }
     }

@@ -14,9 +14,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, Weak};
 
 use tokio::sync::mpsc::error::TrySendError;
-use tokio::sync::{Notify, Semaphore, SemaphorePermit, mpsc};
+use tokio::sync::{Notify, Semaphore, mpsc};
 
-use super::answers::{Answer, Numbered, Ready, ReplyTo, Room, bytes_of};
+use super::answers::{Answer, ReplyTo, Room};
 use super::codec::{KINDS_AT_FIRST, KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_WITNESSES};
 use super::env::{AboutDisk, Env};
 use super::halted::Halted;
@@ -35,9 +35,6 @@ use crate::observation::Observation;
 use crate::process::{Boot, DiskOp, Effect, Effects, Input, OpId, Process, RequestId};
 use crate::types::{LocalTime, LogIndex, NodeId, Term};
 
-/// The approximate length of an answer without the state machine's output.
-const FRAME_BYTES: usize = 32;
-
 /// The state that all tasks of a server share.
 pub(super) struct SharedNode<S: StateMachine, E: Env> {
     pub(super) me: NodeId,
@@ -49,6 +46,8 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     waiting: Waiting,
     /// The state machine serves either commands or queries, and both in the order in which they ask.
     pub(super) turns: Arc<Semaphore>,
+    /// The time that queries have taken since the last pause.
+    pub(super) queried_ns: AtomicU64,
     /// The room for long answers.
     pub(super) room: Room,
     pub(super) state: Mutex<NodeState<S>>,
@@ -179,6 +178,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             bug,
             waiting: Waiting::default(),
             turns: Arc::new(Semaphore::new(1)),
+            queried_ns: AtomicU64::new(0),
             room: Room::new(&limits),
             state: Mutex::new(state),
             back: Condvar::new(),
@@ -315,56 +315,6 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             let (id, request) = open(asked);
             Input::Request { id, request }
         })
-    }
-
-    /// The next answers for one client, as many as are handed to its stream at once: `first`, and then those that `next`
-    /// returns. Only the last one may be long. Queries are answered during a turn, and the first one that has none is returned.
-    pub(super) fn answer(
-        &self,
-        first: Numbered,
-        turn: Option<SemaphorePermit<'_>>,
-        mut next: impl FnMut() -> Option<Numbered>,
-    ) -> (Vec<Ready>, Option<Numbered>) {
-        // Before the lock, as in `handle`.
-        let _told = self.tell_of_panic();
-        let (mut state, mut batch, mut bytes) = (None, Vec::new(), 0);
-        let mut waiting = Some(first);
-        while let Some((id, answer)) = waiting {
-            let ready = match answer {
-                Answer::Reply(reply, room) => Ready { id, reply, room, query: None },
-                query @ Answer::Query(..) if turn.is_none() => return (batch, Some((id, query))),
-                Answer::Query(ticket, query) => {
-                    let state = &mut **state.get_or_insert_with(|| self.state());
-                    let reply = self.ask(state, ticket, &query);
-                    Ready { id, reply, room: None, query: Some((ticket, query)) }
-                }
-            };
-            bytes += FRAME_BYTES + bytes_of(&ready.reply);
-            batch.push(ready);
-            waiting = if bytes < self.limits.write_bytes { next() } else { None };
-        }
-        (batch, None)
-    }
-
-    /// Waits until the state machine can answer queries, and keeps it from applying commands meanwhile.
-    pub(super) async fn turn(&self) -> Option<SemaphorePermit<'_>> {
-        self.turns.acquire().await.ok()
-    }
-
-    /// Answers a query that the node has released for an answer.
-    pub(super) fn answer_one(&self, _turn: Option<SemaphorePermit<'_>>, ticket: RequestId, query: &[u8]) -> Reply {
-        let _told = self.tell_of_panic();
-        self.ask(&mut self.state(), ticket, query)
-    }
-
-    fn ask(&self, state: &mut NodeState<S>, to: RequestId, query: &[u8]) -> Reply {
-        if state.halted.is_some() {
-            return Reply::Refused(Refused::NotReady);
-        }
-        let effect = Effect::Reply { to, reply: state.node.answer(query) };
-        state.tap.effect(self.env.now(), &effect);
-        let Effect::Reply { reply, .. } = effect else { unreachable!("it was made a line above") };
-        reply
     }
 
     /// Gives read access to the node, without its state machine while that applies commands.

@@ -42,7 +42,16 @@ impl StateMachine for Slow {
 }
 
 #[tokio::test(flavor = "current_thread")]
-async fn heartbeats_go_on_between_slow_queries() {
+async fn heartbeats_go_on_between_slow_queries_of_one_client() {
+    heartbeats_go_on(1).await;
+}
+
+#[tokio::test(flavor = "current_thread")]
+async fn heartbeats_go_on_between_slow_queries_of_many_clients() {
+    heartbeats_go_on(QUERIES).await;
+}
+
+async fn heartbeats_go_on(count: u64) {
     let mut setup = Setup::with_learner("node 2");
     (setup.limits.handshake_ns, setup.limits.write_ns, setup.raft.timing.disk_stall_ns) = (HOUR, HOUR, HOUR);
     let (clock, shown) = watch::channel(0);
@@ -51,25 +60,32 @@ async fn heartbeats_go_on_between_slow_queries() {
         let ServerConfig { node, listen, peers, limits, .. } = setup.config(boot);
         ServerConfig { node: NodeConfig { raft: node.raft, machine: machine.clone() }, boot, listen, peers, limits }
     };
-    let (server, outside) = piped::start_with(config, &folder("slow-queries"), 1 << 20, Some(shown)).await;
+    let (server, outside) = piped::start_with(config, &folder(&format!("slow-queries-{count}")), 1 << 20, Some(shown)).await;
     machine.heartbeats.get_or_init(|| Arc::clone(&outside.heartbeats));
     until("that the node runs", || server.look(|node| node.core().is_some())).await;
     clock.send_modify(|now| *now += setup.raft.timing.election_timeout_max_ns);
     until("a leader", || server.look(|node| node.core().is_some_and(|core| core.commit_index() > LogIndex(0)))).await;
 
-    let mut client = Raw::on(outside.dial());
-    client.say(&hello_bytes(&hello(None))).await;
-    assert!(matches!(client.hear().await, Some(Incoming::Hello(_))));
+    let mut clients = Vec::from_iter((0..count).map(|_| Raw::on(outside.dial())));
+    for client in &mut clients {
+        client.say(&hello_bytes(&hello(None))).await;
+        assert!(matches!(client.hear().await, Some(Incoming::Hello(_))));
+    }
     let query = |id| request_bytes(id, &Request::LocalQuery { query: Bytes::new() });
-    client.say(&Vec::from_iter((0..QUERIES).flat_map(query))).await;
+    for client in &mut clients {
+        client.say(&Vec::from_iter((0..QUERIES / count).flat_map(query))).await;
+    }
     let answers = tokio::spawn(async move {
         let mut seen = Vec::new();
-        for _ in 0..QUERIES {
-            match client.hear().await {
-                Some(Incoming::Reply { reply: Reply::Answered { output, .. }, .. }) => seen.push(output),
-                other => panic!("found {other:?}, expected an answer"),
+        for client in &mut clients {
+            for _ in 0..QUERIES / count {
+                match client.hear().await {
+                    Some(Incoming::Reply { reply: Reply::Answered { output, .. }, .. }) => seen.push(output),
+                    other => panic!("found {other:?}, expected an answer"),
+                }
             }
         }
+        seen.sort();
         seen
     });
     until("all answers", || {

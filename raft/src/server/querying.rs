@@ -1,0 +1,81 @@
+//! Answers to queries, which take turns with commands at the state machine.
+//!
+//! Consensus has to wait while the node answers. So the node's lock is held for one answer at a time, and slow queries pause now and
+//! then. Not here: the way of an answer to its client ([`super::answers`]), the commands ([`super::applying`]).
+
+use std::sync::atomic::Ordering;
+
+use tokio::runtime::Handle;
+use tokio::sync::SemaphorePermit;
+
+use super::answers::{Answer, Numbered, Ready, bytes_of};
+use super::env::Env;
+use super::shared_node::SharedNode;
+use crate::applier::StateMachine;
+use crate::node::request::{Refused, Reply};
+use crate::process::{Effect, RequestId};
+
+/// The approximate length of an answer without the state machine's output.
+const FRAME_BYTES: usize = 32;
+
+/// The queries of all clients together may take so long without a pause.
+const QUERIES_NS: u64 = 10_000_000;
+
+/// The pause. A mere yield is not enough: the node's lock is not fair, and a busy runtime seldom checks its timers.
+const PAUSE_NS: u64 = 100_000;
+
+impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
+    /// Waits until the state machine can answer queries, and keeps it from applying commands meanwhile.
+    pub(super) async fn turn(&self) -> Option<SemaphorePermit<'_>> {
+        self.turns.acquire().await.ok()
+    }
+
+    /// The next answers for one client, as many as are handed to its stream at once: `first`, and then those that `next`
+    /// returns. Only the last one may be long. Queries are answered during a turn, and the first one that has none is returned.
+    pub(super) async fn answer(
+        &self,
+        first: Numbered,
+        turn: Option<SemaphorePermit<'_>>,
+        mut next: impl FnMut() -> Option<Numbered>,
+    ) -> (Vec<Ready>, Option<Numbered>) {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut waiting = Some(first);
+        while let Some((id, answer)) = waiting {
+            let ready = match (answer, &turn) {
+                (Answer::Reply(reply, room), _) => Ready { id, reply, room, query: None },
+                (query @ Answer::Query(..), None) => return (batch, Some((id, query))),
+                (Answer::Query(ticket, query), Some(turn)) => {
+                    let reply = self.answer_one(turn, ticket, &query).await;
+                    Ready { id, reply, room: None, query: Some((ticket, query)) }
+                }
+            };
+            bytes += FRAME_BYTES + bytes_of(&ready.reply);
+            batch.push(ready);
+            waiting = if bytes < self.limits.write_bytes { next() } else { None };
+        }
+        (batch, None)
+    }
+
+    /// Answers a query that the node has released for an answer. The turn lasts through a pause. Otherwise another client's query
+    /// would fill the pause, or a slow command would come between any two queries.
+    pub(super) async fn answer_one(&self, _turn: &SemaphorePermit<'_>, to: RequestId, query: &[u8]) -> Reply {
+        // A caller on a thread of its own has no timers, and keeps no task from running.
+        if self.queried_ns.load(Ordering::Relaxed) >= QUERIES_NS && Handle::try_current().is_ok() {
+            self.queried_ns.store(0, Ordering::Relaxed);
+            self.env.sleep_until(self.env.now().plus_ns(PAUSE_NS)).await;
+        }
+        // Before the lock, as in `handle`.
+        let _told = self.tell_of_panic();
+        let state = &mut *self.state();
+        if state.halted.is_some() {
+            return Reply::Refused(Refused::NotReady);
+        }
+        let began = self.env.now();
+        let effect = Effect::Reply { to, reply: state.node.answer(query) };
+        let now = self.env.now();
+        self.queried_ns.fetch_add(now.0.saturating_sub(began.0), Ordering::Relaxed);
+        state.tap.effect(now, &effect);
+        let Effect::Reply { reply, .. } = effect else { unreachable!("it was made above") };
+        reply
+    }
+}
