@@ -72,6 +72,10 @@ impl Core {
     pub(super) fn on_follower_read(&mut self, now: LocalTime, ticket: RequestId, out: &mut impl Output) {
         let leader = self.leader().filter(|leader| *leader != self.config.me.node);
         let Some(leader) = leader else { return self.on_read(now, ticket, out) };
+        if self.disk_is_stalled(now) {
+            // The leader will stop sending entries, so the read might wait for ever.
+            return out.push(Effect::Refused { ticket, why: RequestError::NotLeader { leader: Some(leader) } });
+        }
         if self.asked.reads.len() + self.asked.next.len() >= self.config.limits.pending_reads_max as usize {
             self.note_bound(Limit::PendingReads, out);
             out.push(Effect::Observe(Observation::Busy));

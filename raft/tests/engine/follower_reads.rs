@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use squall_raft::message::Body;
 use squall_raft::node::request::{Refused, Reply, Request};
+use squall_raft::process::Input;
 use squall_raft::types::{NodeId, SessionId};
 
 use crate::group::{ALL, Group};
@@ -96,4 +97,16 @@ fn readers_are_sent_to_a_leader_of_an_older_release() {
     ask(&mut group, 2, 9);
     let refused = Reply::Refused(Refused::NotLeader { leader: Some(NodeId(1)) });
     assert_eq!(answer(&mut group, 2, 9), Some(refused));
+}
+
+#[test]
+fn a_follower_with_a_stalled_disk_sends_readers_to_the_leader() {
+    let mut group = cluster();
+    group.members[0].ask(2, command(SessionId(2), 2, b"-two-"));
+    let message = group.members[0].sent.pop_front().expect("an append to the first follower");
+    let follower = &mut group.members[1];
+    follower.input(Input::Message { from: NodeId(1), message });
+    follower.boot.now = follower.boot.now.plus_ns(follower.config.raft.timing.disk_stall_ns);
+    ask(&mut group, 1, 9);
+    assert_eq!(answer(&mut group, 1, 9), Some(Reply::Refused(Refused::NotLeader { leader: Some(NodeId(1)) })));
 }
