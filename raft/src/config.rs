@@ -13,8 +13,8 @@ use crate::types::{ClusterId, NodeId, Peer};
 pub struct Config {
     /// The cluster that the node belongs to.
     pub cluster: ClusterId,
-    /// The node's identity and incarnation. The latter is 0, unless the node has lost its disk as a member. Then a
-    /// [change](crate::membership::Change::renewed) gives it another one.
+    /// The node's identity and incarnation. The latter is 0, unless a present or former member starts with an empty folder.
+    /// Then the change that [renews](crate::membership::Change::renewed) or adds it gives it another one.
     pub me: Peer,
     /// The members that the cluster starts with.
     pub membership: Configuration,

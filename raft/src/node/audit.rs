@@ -3,6 +3,7 @@
 //! Not here: limits that bind while the node works ([`crate::limit`]).
 
 use super::applying::Pace;
+use super::reserve::Room;
 use super::{Node, Running, Work};
 use crate::applier::{Applier, StateMachine};
 use crate::core::audit::ensure;
@@ -32,6 +33,13 @@ impl<S: StateMachine> Node<S> {
         Backlog { writes: waiting.writes(), reads: waiting.reads(), messages: outbox.len() }
     }
 
+    /// Returns whether the disk may be too full for the next snapshot. The log may then wait for the operations of snapshots.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn may_lack_room(&self) -> bool {
+        self.running().is_some_and(|running| running.snapshots.room() != Room::Enough)
+    }
+
     /// Checks, between any two inputs, that the node's counts are right, that it keeps to its limits, and that it has left no work
     /// undone. It takes time for each entry and each answer that the node holds.
     ///
@@ -59,6 +67,10 @@ impl<S: StateMachine> Node<S> {
         ensure!(!is_due || running.seat.has_job(), "found index {} committed, and no job that applies it", applied.next());
         running.snapshots.audit(&self.config, applied)?;
         running.snapshots.audit_operations()?;
+        ensure!(
+            running.holds_rotation() || !self.store.holds_rotation(),
+            "found a log that waits, and no snapshot that needs it"
+        );
         // Beside those that are retained, the core may offer an old one, and each follower may be getting one.
         let retained = self.config.raft.snapshots.retained as usize;
         let kept = running.snapshots.kept_up_to(running.settled());

@@ -7,10 +7,11 @@
 use super::restore::{Restore, Restored};
 use super::{NodeConfig, UnderWay, Work};
 use crate::applier::StateMachine;
-use crate::log_view::LogView;
+use crate::entry::Payload;
+use crate::log_view::{LogView, View};
 use crate::process::{DiskError, DiskReply, OpId};
 use crate::store::{Output, Recovered, wal::Wal};
-use crate::types::LogId;
+use crate::types::{LogId, NodeId};
 
 /// A snapshot is read so often before it counts as damaged.
 const ATTEMPTS: u32 = 3;
@@ -95,4 +96,11 @@ impl<S: StateMachine> Booting<S> {
             }
         }
     }
+}
+
+/// Returns whether another member may send the snapshot that the log names. A single member may have got company since.
+pub(super) fn may_get_another(recovered: &Recovered, me: NodeId) -> bool {
+    let Some(lost) = &recovered.published else { return false };
+    let mut later = recovered.log.iter().filter(|(id, _)| id.index > lost.last.index);
+    lost.has_others(me) || later.any(|(_, payload)| matches!(payload, View::Ready(Payload::Configuration(_))))
 }

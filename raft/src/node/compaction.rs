@@ -6,6 +6,7 @@ use std::iter::successors;
 
 use super::applying::{Pace, header};
 use super::request::{Refused, Reply};
+use super::reserve::Room;
 use super::snapshots::News;
 use super::{EffectSink, Node, NodePhase, Running, persisted};
 use crate::applier::snapshot::Saving;
@@ -47,7 +48,7 @@ impl<S: StateMachine> Node<S> {
         let usual = LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries));
         if self.has_member_among(&self.lacking.snapshots) {
             LogIndex(0)
-        } else if snapshots.lack_room() || core.log().is_damaged() && !core.is_witness() {
+        } else if snapshots.room() == Room::Short || core.log().is_damaged() && !core.is_witness() {
             last.index // The snapshot covers entries that are damaged here.
         } else {
             // A witness may have the only copy of the entries behind the damage, and its snapshot helps nobody else.
@@ -133,6 +134,7 @@ impl<S: StateMachine> Node<S> {
             running.remove_old_snapshots(&self.config.raft);
         }
         running.snapshots.work(&self.config, &mut self.store, out);
+        self.store.hold_rotation(running.holds_rotation());
     }
 
     fn take_snapshot_if_due(&mut self, now: LocalTime, out: &mut Effects<Self>) {
@@ -178,6 +180,12 @@ impl<S: StateMachine> Running<S> {
     /// Returns whether the newest snapshot is known to have the state.
     fn may_remove_snapshots(&self) -> bool {
         !self.core.lacks_state() && !self.snapshots.is_restoring()
+    }
+
+    /// Returns whether the log must leave the disk's room to a snapshot.
+    pub(super) fn holds_rotation(&self) -> bool {
+        let is_stuck = self.core.log().is_damaged() || self.core.lacks_state();
+        self.snapshots.need_last_room(if is_stuck { self.seat.applied() } else { self.core.commit_index() })
     }
 
     /// The last entry that is both durable here and committed. Behind it, the log may contradict a leader's snapshot.

@@ -47,11 +47,12 @@ use self::applying::{Applied, Pace, Seat};
 pub use self::applying::{Job, duration_ns};
 #[doc(hidden)]
 pub use self::audit::Backlog;
-use self::booting::{Booting, Next, fits};
+use self::booting::{Booting, Next, fits, may_get_another};
 use self::log_time::{NOBODY, Written};
 use self::outbox::Outbox;
 use self::releases::Lacking;
 use self::request::{Refused, Reply, Request};
+use self::reserve::Room;
 use self::restore::Restored;
 use self::snapshots::Snapshots;
 pub use self::under_way::{UnderWay, Work};
@@ -318,8 +319,10 @@ impl<S: StateMachine> Node<S> {
             Next::StartsEmpty(recovered, damaged) => (*recovered, damaged, None),
         };
         damaged.iter().for_each(|last| out.observe(Observation::SnapshotDropped { last: *last }));
-        let may_get_another = recovered.published.as_ref().is_some_and(|lost| lost.has_others(self.config.raft.me.node));
-        if restored.is_none() && recovered.log.head().index > LogIndex(0) && !may_get_another {
+        if restored.is_none()
+            && recovered.log.head().index > LogIndex(0)
+            && !may_get_another(&recovered, self.config.raft.me.node)
+        {
             self.phase = NodePhase::Halted(None);
             out.push(Effect::Halt { reason: "the head of the log was purged, and no whole snapshot covers it" });
             return;
@@ -394,9 +397,7 @@ impl<S: StateMachine> Node<S> {
         };
         #[cfg(feature = "mutants")]
         running.seat.plant(self.config.raft.bug, now);
-        if running.snapshots.lack_room() {
-            running.snapshots.schedule.free_a_segment(&self.store);
-        }
+        running.snapshots.plan_for_room(&self.store);
         if running.applies_at_once(&self.config.raft, self.pace) {
             running.apply_committed(&mut self.store, out);
         } else {
@@ -414,6 +415,8 @@ impl<S: StateMachine> Node<S> {
         let Running { core, seat, outbox, waiting, snapshots, .. } = &mut **running;
         core.evict(&mut EffectSink { store: &mut self.store, outbox, waiting, snapshots, out });
         if snapshots.schedule.is_due(seat.applied())
+            || snapshots.room() != Room::Enough
+            || self.store.holds_rotation()
             || snapshots.has_work()
             || snapshots.has_surplus(self.config.raft.snapshots.retained)
         {

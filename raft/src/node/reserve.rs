@@ -6,6 +6,7 @@
 //!
 //! The file is made a segment longer than it stays. If the disk refuses that, it will soon be full: the node takes a snapshot at
 //! once, and keeps no more of its log than it must. Until there is room again, it takes another one whenever that frees a segment.
+//! The log begins no segment meanwhile, because that would take the snapshot's room.
 //!
 //! Not here: the snapshots ([`super::snapshots`]).
 
@@ -22,8 +23,16 @@ pub(super) struct Reserve {
     step: Option<Step>,
     exists: bool,
     is_under_way: bool,
-    /// True if the disk refused the last attempt.
-    is_short: bool,
+    room: Room,
+}
+
+/// The outcome of the last attempt to make the file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Room {
+    Enough,
+    /// The node has just started, perhaps because its disk is full.
+    Unknown,
+    Short,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -34,9 +43,12 @@ enum Step {
 }
 
 impl Reserve {
-    pub const fn new(config: &Config) -> Self {
+    /// A node sets room aside from its first snapshot on.
+    pub const fn new(config: &Config, has_snapshot: bool) -> Self {
         let segment_bytes = if config.log.preallocate { config.log.segment_bytes } else { 0 };
-        Self { segment_bytes, step: None, exists: false, is_under_way: false, is_short: false }
+        let (step, room) =
+            if has_snapshot && segment_bytes > 0 { (Some(Step::Create), Room::Unknown) } else { (None, Room::Enough) };
+        Self { segment_bytes, step, exists: false, is_under_way: false, room }
     }
 
     /// Lets the file be made, unless it is there.
@@ -58,9 +70,9 @@ impl Reserve {
         self.step.is_some()
     }
 
-    /// Returns whether the disk had no room.
-    pub const fn is_short(&self) -> bool {
-        self.is_short
+    #[inline]
+    pub const fn room(&self) -> Room {
+        self.room
     }
 
     /// The next operation. The file has room for a snapshot somewhat longer than `snapshot_bytes`, and for a segment.
@@ -86,14 +98,16 @@ impl Reserve {
         let Some(step) = self.step else { return false }; // The file is about to be removed.
         if !is_ok {
             self.step = None;
-            return !std::mem::replace(&mut self.is_short, true);
+            return std::mem::replace(&mut self.room, Room::Short) != Room::Short;
         }
         self.step = match step {
             Step::Create => Some(Step::Allocate),
             Step::Allocate => Some(Step::Shorten),
             Step::Shorten => None,
         };
-        self.is_short &= self.step.is_some();
+        if self.step.is_none() {
+            self.room = Room::Enough;
+        }
         false
     }
 }

@@ -24,7 +24,7 @@ use bytes::Bytes;
 use super::arriving::{self, Arriving};
 use super::draft::{Draft, Source, Step, piece_of_state};
 use super::request::Reply;
-use super::reserve::Reserve;
+use super::reserve::{Reserve, Room};
 use super::restore::{Restore, Restored};
 use super::schedule::{Schedule, due_behind};
 use super::turns::{PIECES_MAX, Turns};
@@ -101,10 +101,7 @@ impl<S: StateMachine> Snapshots<S> {
         let unsynced = config.raft.limits.append_bytes_max.saturating_mul(PARTS_PER_SYNC.into());
         let begun = parts.pop().map(|(last, bytes)| (last, bytes.saturating_sub(unsynced)));
         let parts = parts.into_iter().map(|(last, _)| part_name(last));
-        let mut reserve = Reserve::new(&config.raft);
-        if !kept.is_empty() {
-            reserve.want();
-        }
+        let reserve = Reserve::new(&config.raft, !kept.is_empty());
         Self {
             schedule: Schedule::behind(config, applied),
             garbage: useless.into_iter().map(|(last, _)| file_name(last)).chain(parts).collect(),
@@ -253,7 +250,7 @@ impl<S: StateMachine> Snapshots<S> {
         });
         if !is_same {
             // One file is written at a time. The leader sends the part again.
-            if self.is_writing() || matches!(&self.draft, Some(Draft { source: Source::State(..), .. })) {
+            if self.is_writing() || self.is_taking() {
                 return;
             }
             self.begin_to_receive(asked, &part);
@@ -283,9 +280,34 @@ impl<S: StateMachine> Snapshots<S> {
         arriving.take_answer().map(|offset| SnapshotInput::Written { asked: arriving.asked, last: *last, offset })
     }
 
-    /// Returns whether the disk has no room for the next snapshot.
-    pub const fn lack_room(&self) -> bool {
-        self.reserve.is_short()
+    /// The disk's room for the next snapshot.
+    #[inline]
+    pub const fn room(&self) -> Room {
+        self.reserve.room()
+    }
+
+    /// Plans a snapshot that frees a segment, if the disk is short of room. That is tried anew after each snapshot, or they might
+    /// follow each other for ever.
+    #[inline]
+    pub fn plan_for_room(&mut self, store: &Wal) {
+        if self.room() == Room::Short && self.draft.is_none() && !self.reserve.is_wanted() {
+            self.schedule.free_a_segment(store);
+        }
+    }
+
+    /// Returns whether a snapshot may need the disk's last room, and comes without further entries. `reachable` is the last index
+    /// that the node can apply.
+    pub fn need_last_room(&self, reachable: LogIndex) -> bool {
+        let is_testing = self.reserve.is_wanted() && self.draft.is_none();
+        match self.room() {
+            Room::Enough => false,
+            Room::Unknown => is_testing,
+            Room::Short => is_testing || self.is_taking() || self.schedule.is_due(reachable),
+        }
+    }
+
+    const fn is_taking(&self) -> bool {
+        matches!(self.draft, Some(Draft { source: Source::State(..), .. }))
     }
 
     /// Returns whether an operation is one of a snapshot.
@@ -523,9 +545,8 @@ impl<S: StateMachine> Snapshots<S> {
     pub fn audit(&self, config: &NodeConfig<S>, applied: LogIndex) -> Result<(), String> {
         let latest = due_behind(config, self.kept.last().map_or(applied, |(last, _)| last.index.max(applied)));
         ensure!(self.schedule.is_due(latest) || config.machine.save(None).is_none(), "found no snapshot due by index {latest}");
-        let is_taking = matches!(self.draft, Some(Draft { source: Source::State(..), .. }));
         ensure!(
-            self.asked.is_empty() || is_taking || self.schedule.is_due(applied),
+            self.asked.is_empty() || self.is_taking() || self.schedule.is_due(applied),
             "found an order for a snapshot, and none due"
         );
         ensure!(self.kept.is_sorted_by(|one, next| one.0 < next.0), "found snapshots out of order");

@@ -40,7 +40,9 @@ impl<S: StateMachine> Node<S> {
                 *applier = Applier::of_witness(self.config.machine.fresh(), &self.config.raft.limits, applier.applied(), now);
             }
             Some(witness) if members.contains(me.node) && now > witness => {
-                out.push(Effect::Halt { reason: "a witness joins with a state machine, and needs an empty folder for that" });
+                out.push(Effect::Halt {
+                    reason: "a witness joins with a state machine, and needs an empty folder and its new incarnation",
+                });
                 self.phase = NodePhase::Halted(None);
             }
             _ => {}

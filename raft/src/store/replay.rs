@@ -10,7 +10,7 @@ use super::format::{FileHeader, SegmentId};
 use super::places::{Place, Places};
 use super::reader::{Frame, Record, Run, Summed};
 use super::snapshot::SnapshotHeader;
-use crate::entry::HardState;
+use crate::entry::{HardState, Payload};
 use crate::log_view::LogView;
 use crate::types::{LogId, LogIndex, Term};
 
@@ -48,6 +48,8 @@ struct Counted {
     damaged: Vec<LogId>,
     /// The first entry of each term.
     terms: Vec<LogId>,
+    /// The entries that change the members.
+    changes: Vec<LogIndex>,
 }
 
 impl Replay {
@@ -74,6 +76,11 @@ impl Replay {
     #[must_use]
     pub fn damaged(&self) -> &[LogId] {
         self.counted.as_ref().map_or(&[], |counted| &counted.damaged)
+    }
+
+    /// Returns whether an entry behind an index changes the members, if entries are only counted.
+    pub(super) fn changes_members_behind(&self, index: LogIndex) -> bool {
+        self.counted.as_ref().is_some_and(|counted| counted.changes.last() > Some(&index))
     }
 
     /// Index of the log's last entry.
@@ -110,6 +117,8 @@ impl Replay {
                     if self.follows(entry.id, 1, place)? {
                         self.log.take(entry);
                         self.log.evict(self.log.last().index, self.bytes_max);
+                    } else if let (Some(counted), Payload::Configuration(_)) = (&mut self.counted, entry.payload) {
+                        counted.changes.push(entry.id.index);
                     }
                 }
                 Record::Intact(run) => self.append_run(&run, place)?,
@@ -190,6 +199,7 @@ impl Replay {
         if let Some(counted) = &mut self.counted {
             counted.count = counted.count.min(last.0.saturating_sub(head.0));
             counted.damaged.retain(|id| id.index <= last);
+            counted.changes.retain(|index| *index <= last);
             counted.terms.retain(|id| id.index <= last && counted.count > 0);
         }
     }
@@ -216,7 +226,7 @@ fn head_at(index: LogIndex, purged: LogId) -> LogId {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::entry::{Entry, Payload};
+    use crate::entry::Entry;
     use crate::log_view::View;
     use crate::store::Identity;
     use crate::store::format::{Cursor, FrameHeader, SegmentId};

@@ -10,6 +10,7 @@ use squall_raft::store::names::reserve_name;
 use squall_raft::store::snapshot::file_name;
 use squall_raft::types::{LogId, LogIndex};
 
+use crate::late_snapshots::{append, hear};
 use crate::member::Member;
 use crate::snapshots::{is, leader, put, snapshots, value, write};
 
@@ -99,4 +100,58 @@ fn room_is_set_aside_again_after_a_failed_snapshot() {
         }
         member.answers(Request::Snapshot);
     }
+}
+
+fn follower() -> Member<Kv> {
+    let mut member = Member::new(1, 3, Kv::default());
+    member.config.raft.log.segment_bytes = 8 << 10;
+    member.files.clear();
+    member.restart();
+    member
+}
+
+/// Sends an entry, and works until it is durable or the member halts. Snapshots advance only while the log waits.
+fn flood(member: &mut Member<Kv>, index: u64) {
+    hear(member, append(index..=index));
+    while member.node.core().is_some_and(|core| core.durable_log().index.0 < index) {
+        let of_log = member.disk.iter().position(|(op, _)| !member.node.is_of_snapshot(*op)).unwrap_or(0);
+        member.disk.make_contiguous()[..=of_log].rotate_right(1);
+        member.disk_works_once();
+    }
+}
+
+#[test]
+fn a_follower_that_catches_up_leaves_the_last_room_to_its_snapshot() {
+    let (mut member, mut starts, mut index) = (follower(), 0, 1);
+    while index < 200 && starts < 2 {
+        flood(&mut member, index);
+        if member.halted.take().is_some() {
+            starts += 1;
+            member.begin_restart();
+            while member.node.core().is_none() {
+                assert!(member.disk_works_once(), "it starts on a full disk");
+            }
+            continue;
+        }
+        match index {
+            5 => _ = member.answers(Request::Snapshot),
+            100 => member.room = member.used(),
+            _ => {}
+        }
+        index += 1;
+    }
+    assert_eq!((starts, index), (1, 200));
+}
+
+/// The log grows by a segment during each snapshot, so there is always another one to free.
+#[test]
+fn snapshots_for_room_end_when_the_disk_has_room_again() {
+    let mut member = follower();
+    (1..=5).for_each(|index| flood(&mut member, index));
+    member.room = member.used() + 4_096;
+    member.answers(Request::Snapshot);
+    assert!(member.node.may_lack_room());
+    member.room = usize::MAX;
+    (6..200).for_each(|index| flood(&mut member, index));
+    assert!(!member.node.may_lack_room());
 }

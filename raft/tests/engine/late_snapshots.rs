@@ -31,7 +31,7 @@ fn id(index: u64) -> LogId {
 }
 
 /// The leader's committed entries.
-fn append(indexes: RangeInclusive<u64>) -> Body {
+pub fn append(indexes: RangeInclusive<u64>) -> Body {
     let payload = |index| match index {
         2 => Payload::Command(
             Command::Session { session: SessionId(1), sequence: 1, first_outstanding: 1, command: COMMAND }.encode(),
@@ -53,7 +53,7 @@ fn snapshot(index: u64) -> Body {
 }
 
 /// Delivers a message of the leader. The disk does nothing yet.
-fn hear(member: &mut Member<Kv>, body: Body) {
+pub fn hear(member: &mut Member<Kv>, body: Body) {
     let [from, to] = [2, 1].map(|node| Peer { node: NodeId(node), ..Peer::default() });
     let envelope = Envelope { cluster: ClusterId(1), from, to, term: Term(1), ..Envelope::default() };
     member.input(Input::Message { from: from.node, message: Message { envelope, body } });

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use squall_raft::applier::command::Command;
 use squall_raft::applier::kv::{Answer, Kv, Operation};
 use squall_raft::entry::{Entry, Payload};
-use squall_raft::membership::Configuration;
+use squall_raft::membership::{Change, Configuration};
 use squall_raft::message::{Body, Envelope, Message, SnapshotPart};
 use squall_raft::node::Work;
 use squall_raft::node::request::{Refused, Reply, Request};
@@ -166,6 +166,18 @@ fn a_damaged_snapshot_is_never_believed() {
             assert_eq!(member.halted, Some("the head of the log was purged, and no whole snapshot covers it"));
         }
     }
+}
+
+/// The snapshot names only this member, and the log names the one that can send another.
+#[test]
+fn a_member_that_was_alone_at_its_damaged_snapshot_starts_if_it_has_company() {
+    let mut member = leader();
+    member.answers(Request::Snapshot);
+    member.answers(Request::Change(Change::default().learner(NodeId(2))));
+    let name = snapshots(&member).pop().expect("one was taken");
+    member.files.get_mut(&name).expect("it is there")[70] ^= 1;
+    member.restart();
+    assert!(member.node.core().is_some_and(|core| core.lacks_state()), "{:?}", member.halted);
 }
 
 /// A snapshot up to an entry, as a cluster of three would have it.

@@ -377,5 +377,6 @@ fn a_log_without_its_snapshot_is_accepted_if_a_leader_can_send_one() {
         fs::remove_file(folder.path("node/log/snap-0000000000000004-0000000000000001.data")).unwrap();
         let said = look(&folder, &["inspect", "node"]);
         assert_eq!((said.code, said.out.contains("one must come from a peer")), (code, code == 0), "{said:?}");
+        assert_eq!(look(&folder, &["repair", "node"]).code, code);
     }
 }

@@ -159,7 +159,8 @@ impl MemStorage {
     }
 
     /// Applies a snapshot, and removes the log's entries up to `head`. A log that ends before `head` begins anew there. So a caller
-    /// that reads its disk back begins with the snapshot.
+    /// that reads its disk back begins with the snapshot. It goes on with the entries behind `head`, and leaves out earlier ones
+    /// that a crash has kept.
     pub fn write_snapshot(&mut self, snapshot: impl Into<Arc<Snapshot>>, head: LogId) {
         self.snapshot = Some(snapshot.into());
         self.log.purge(head);

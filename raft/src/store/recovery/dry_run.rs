@@ -86,6 +86,12 @@ impl DryRun {
         }
     }
 
+    /// Returns whether an entry that was read changes the members behind an index.
+    #[must_use]
+    pub fn changes_members_behind(&self, index: LogIndex) -> bool {
+        self.recovery.replay.changes_members_behind(index)
+    }
+
     /// Offset behind the last frame that was read, in the current segment.
     #[must_use]
     pub const fn offset(&self) -> u64 {

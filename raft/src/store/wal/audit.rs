@@ -9,7 +9,10 @@ impl Wal {
     /// Returns the first broken invariant in words.
     pub(crate) fn audit(&self) -> Result<(), String> {
         let WalState::Open(log) = &self.state else { return Ok(()) };
-        ensure!(log.task.is_some() || log.queue.is_empty(), "found values that wait for the disk, and no write under way");
+        ensure!(
+            log.task.is_some() || log.queue.is_empty() || log.holds_rotation,
+            "found values that wait for the disk, and no write under way"
+        );
         let (purged, last) = log.written_entries();
         for index in [purged.next(), last].into_iter().filter(|_| purged < last) {
             ensure!(!log.places.run(index, 0).is_empty(), "found no place on the disk for index {index}");

@@ -43,6 +43,8 @@ pub(super) struct Log {
     pub(super) mending: Option<Box<Mending>>,
     /// True if another segment must begin, although this one has room.
     pub(super) must_close: bool,
+    /// True if batches wait while they need another segment.
+    pub(super) holds_rotation: bool,
     /// The segment that names the newest snapshot.
     published: Option<SegmentId>,
 }
@@ -110,6 +112,7 @@ impl Log {
             writer: FrameWriter::default(),
             mending: None,
             must_close: false,
+            holds_rotation: false,
             published,
         };
         (log, recovered)
@@ -179,7 +182,7 @@ impl Log {
         let (count, bytes_max) = self.measure_batch();
         let end = self.cursor.offset + bytes_max + SECTOR; // with room for a seal
         if end > options.segment_bytes && self.cursor.offset > SECTOR {
-            return self.rotate(bytes_max, options);
+            return if self.holds_rotation { None } else { self.rotate(bytes_max, options) };
         }
         let frame = self.cursor.offset..self.cursor.offset + bytes_max;
         if let Some(range) = self.zeroing.ahead_of(frame, options.zero_ahead_bytes) {

@@ -204,6 +204,19 @@ impl Wal {
         }
     }
 
+    /// Lets batches wait while they need another segment, or lets them go on with the next [`Self::flush`].
+    pub(crate) const fn hold_rotation(&mut self, holds: bool) {
+        if let WalState::Open(log) = &mut self.state {
+            log.holds_rotation = holds;
+        }
+    }
+
+    /// Returns whether batches wait while they need another segment.
+    #[inline]
+    pub(crate) const fn holds_rotation(&self) -> bool {
+        matches!(&self.state, WalState::Open(log) if log.holds_rotation)
+    }
+
     /// Starts an operation that is not the log's. Its end is the caller's, after [`Self::note_end`].
     pub(crate) fn start_beside(&mut self, what: DiskOp, out: &mut impl Output) -> OpId {
         let op = self.next_op();

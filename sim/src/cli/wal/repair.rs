@@ -14,7 +14,7 @@ use squall_raft::store::{Identity, StoreError};
 
 use super::super::{Refused, shell};
 use super::around::{self, Mend, What};
-use super::survey::{self, AcceptsJson, list};
+use super::survey::{self, AcceptsJson, BootJson, NO_SNAPSHOT, list};
 use super::work::Work;
 use super::{DAMAGED, messages, text};
 
@@ -54,8 +54,7 @@ pub(super) fn repair(wanted: Wanted<'_>) -> Result<u8, Refused> {
     };
     messages::say(&found.describe(&place.log));
     if found.is_fine() && super::work::as_a_boot(&found.plan).all(|op| text::op(op).is_none()) {
-        messages::say("there is nothing to do\n");
-        return Ok(0);
+        return end_with(&place, "there is nothing to do\n");
     }
     if found.is_blocked() {
         messages::warn("nothing was changed: see to what is said above first, then look again");
@@ -147,11 +146,20 @@ fn words(change: &Change) -> String {
 /// Checks that the folder needs no further repair.
 fn verify(place: &Place) -> Result<u8, Refused> {
     if look(place)?.is_ok_and(|found| found.is_fine()) {
-        messages::say("a boot accepts the log now\n");
-        return Ok(0);
+        return end_with(place, "a boot accepts the log now\n");
     }
     messages::warn("a boot would still refuse the log, which is a bug of this command");
     Ok(DAMAGED)
+}
+
+/// Reports success, unless a boot lacks the snapshot of the intact log.
+fn end_with(place: &Place, success: &str) -> Result<u8, Refused> {
+    if let BootJson::Refuses { reason: NO_SNAPSHOT, error, .. } = survey::survey(place, |_, _| Ok(()))?.boot {
+        messages::warn(&format!("a boot halts all the same: {error}; only a backup of the snapshot helps"));
+        return Ok(DAMAGED);
+    }
+    messages::say(success);
+    Ok(0)
 }
 
 /// Plans the repair. The inner error is the reason why there is no intact log to save.

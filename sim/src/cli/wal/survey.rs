@@ -437,22 +437,27 @@ fn boot(disk: &mut ReadOnly, found: Option<IdentityJson>, whole: &[LogId]) -> Bo
         };
         match dry_run.step(reply) {
             Ok(Ok(next)) => op = next,
-            Ok(Err(forecast)) => return BootJson::foretold(&forecast, found, whole),
+            Ok(Err(forecast)) => return BootJson::foretold(&forecast, &dry_run, found, whole),
             Err(error) => return BootJson::refuses(&error, found.is_some()),
         }
     }
 }
 
+/// The reason why a boot refuses an intact log.
+pub(super) const NO_SNAPSHOT: &str = "no whole snapshot";
+
 impl BootJson {
     /// A log whose head was purged is accepted only beside a whole snapshot that reaches it, or if a leader can send one.
-    fn foretold(forecast: &Forecast, found: Option<IdentityJson>, whole: &[LogId]) -> Self {
+    fn foretold(forecast: &Forecast, dry_run: &DryRun, found: Option<IdentityJson>, whole: &[LogId]) -> Self {
         let (purged, last) = (forecast.purged.index, forecast.last);
         let lacks_snapshot = purged.0 > 0 && !whole.iter().any(|snapshot| (purged..=last).contains(&snapshot.index));
         let lost = forecast.published.as_ref().zip(found);
-        if lacks_snapshot && !lost.is_some_and(|(snapshot, me)| snapshot.has_others(NodeId(me.node))) {
+        let has_others =
+            lost.is_some_and(|(lost, me)| lost.has_others(NodeId(me.node)) || dry_run.changes_members_behind(lost.last.index));
+        if lacks_snapshot && !has_others {
             let error =
                 format!("found no whole snapshot from {purged} to {last}, expected one because the log begins behind {purged}");
-            return Self::Refuses { reason: "no whole snapshot", file: None, error, then: None };
+            return Self::Refuses { reason: NO_SNAPSHOT, file: None, error, then: None };
         }
         Self::Accepts(Box::new(AcceptsJson { lacks_snapshot, ..AcceptsJson::from(forecast) }))
     }

@@ -1,4 +1,4 @@
-//! A drill of a whole node: others take the rest of its disk for ever, and a scripted leader goes on sending entries.
+//! A drill of a whole node: others take the rest of its disk for ever, and a scripted leader sends entries as fast as it takes them.
 //!
 //! The node may halt, and is started again. It must make room by snapshots, though its settings ask for none. A run cannot show
 //! that, because its disks get their room back. Not here: the node ([`super::lone_node`]).
@@ -10,7 +10,7 @@ use squall_raft::message::Body;
 use squall_raft::types::LogId;
 
 use super::catch_ups::{deliver, entries_behind, envelope, order_snapshot};
-use super::lone_node::LoneNode;
+use super::lone_node::{LoneNode, STEPS_MAX};
 use crate::disk::Disk;
 
 /// Each entry takes a sector, so a segment holds about six.
@@ -32,26 +32,34 @@ pub(super) fn judge<M: StateMachine>(
     let mut config = config.clone();
     (config.log.segment_bytes, config.log.preallocate) = (SEGMENT_BYTES, true);
     (config.snapshots.entries, config.snapshots.bytes, config.snapshots.trailing_entries) = (0, 0, key % 2 * ENTRIES);
+    // A state machine that is lent to jobs falls behind the log.
+    config.apply_time_ns = (0, key / 2 % 2);
     let mut node = LoneNode::boot(disk, &config, machine, key);
     node.settle()?;
     append(&mut node, &config, &mut last)?;
     order_snapshot(&mut node)?;
     (0..ENTRIES).try_for_each(|_| append(&mut node, &config, &mut last))?;
     node.fill_disk(RESTARTS_MAX);
-    (0..ENTRIES).try_for_each(|_| append(&mut node, &config, &mut last))
+    (0..ENTRIES).try_for_each(|_| append(&mut node, &config, &mut last))?;
+    node.settle()
 }
 
-/// Sends one more entry, and sends it again after each start.
+/// Sends one more entry, and again after each start. Returns as soon as it is durable, while a snapshot may still be under way.
 fn append<M: StateMachine>(node: &mut LoneNode<'_, M>, config: &Config, last: &mut LogId) -> Result<(), String> {
     let (prev, commit) = (*last, last.index.next());
     last.index = commit;
-    loop {
-        let (boots, entries) = (node.boots, entries_behind(prev, prev.term, [Payload::Noop]));
-        deliver(node, envelope(config, prev.term), Body::Append { prev, entries, commit })?;
-        node.settle()?;
-        if node.boots == boots {
-            let durable = node.node.core().map(|core| core.durable_log().index);
-            return super::same("the last durable index", durable, Some(commit));
+    let mut told_boot = 0;
+    for _ in 0..STEPS_MAX {
+        let durable = node.node.core().map(|core| core.durable_log().index);
+        if durable.is_some() && told_boot < node.boots {
+            told_boot = node.boots;
+            let entries = entries_behind(prev, prev.term, [Payload::Noop]);
+            deliver(node, envelope(config, prev.term), Body::Append { prev, entries, commit })?;
+        } else if durable == Some(commit) {
+            return node.node.audit();
+        } else if !node.work(1)? {
+            break;
         }
     }
+    Err(format!("never makes index {commit} durable"))
 }

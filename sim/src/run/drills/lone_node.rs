@@ -18,7 +18,7 @@ use crate::disk::{Disk, DiskFault, Kinds};
 use crate::entropy::v1::mix;
 
 /// The most steps until a node has nothing left to do.
-const STEPS_MAX: u64 = 1 << 20;
+pub(super) const STEPS_MAX: u64 = 1 << 20;
 
 /// The clock stands still, so no timeout ends.
 const NOW: LocalTime = LocalTime(0);

@@ -101,7 +101,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     fn drill_copies(&self) -> Option<Box<Violation>> {
         let engine = &self.plan.engine;
         let leader = NodeId(self.tenure.filter(|_| engine.session_expiry.0 == 0 && !engine.database)?.leader);
-        let copy = |node: NodeId| Some((node, (self.arena.with_process(node, Node::clone)?, self.arena.local_now(node)?)));
+        // Without room, a copy's log might wait for a disk operation of the original.
+        let clone = |process: &Node<S::Machine>| (!process.may_lack_room()).then(|| process.clone());
+        let copy = |node: NodeId| Some((node, (self.arena.with_process(node, clone)??, self.arena.local_now(node)?)));
         let members = self.members_of(leader).members().into_iter().chain([leader]);
         let nodes = members.map(copy).collect::<Option<_>>()?;
         let copies = Copies { leader, nodes, heartbeat_ns: engine.heartbeat.0, timeout_ns: engine.election_timeout.high.0 };
