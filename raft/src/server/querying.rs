@@ -21,6 +21,9 @@ const FRAME_BYTES: usize = 32;
 /// The queries of all clients together may take so long without a pause.
 const QUERIES_NS: u64 = 10_000_000;
 
+/// The time after which a client's turn ends. Commands and pings wait for it. A short turn would starve queries between slow commands.
+const TURN_NS: u64 = 100_000_000;
+
 /// The pause. A mere yield is not enough: the node's lock is not fair, and a busy runtime seldom checks its timers.
 const PAUSE_NS: u64 = 100_000;
 
@@ -39,6 +42,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         mut next: impl FnMut() -> Option<Numbered>,
     ) -> (Vec<Ready>, Option<Numbered>) {
         let (mut batch, mut bytes) = (Vec::new(), 0);
+        let until = turn.is_some().then(|| self.env.now().plus_ns(TURN_NS));
         let mut waiting = Some(first);
         while let Some((id, answer)) = waiting {
             let ready = match (answer, &turn) {
@@ -51,7 +55,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             };
             bytes += FRAME_BYTES + bytes_of(&ready.reply);
             batch.push(ready);
-            waiting = if bytes < self.limits.write_bytes { next() } else { None };
+            let has_time = until.is_none_or(|until| self.env.now() < until);
+            waiting = if bytes < self.limits.write_bytes && has_time { next() } else { None };
         }
         (batch, None)
     }
@@ -59,10 +64,9 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Answers a query that the node has released for an answer. The turn lasts through a pause. Otherwise another client's query
     /// would fill the pause, or a slow command would come between any two queries.
     pub(super) async fn answer_one(&self, _turn: &SemaphorePermit<'_>, to: RequestId, query: &[u8]) -> Reply {
-        // A caller on a thread of its own has no timers, and keeps no task from running.
-        if self.queried_ns.load(Ordering::Relaxed) >= QUERIES_NS && Handle::try_current().is_ok() {
+        if self.queried_ns.load(Ordering::Relaxed) >= QUERIES_NS {
             self.queried_ns.store(0, Ordering::Relaxed);
-            self.env.sleep_until(self.env.now().plus_ns(PAUSE_NS)).await;
+            self.pause().await;
         }
         // Before the lock, as in `handle`.
         let _told = self.tell_of_panic();
@@ -77,5 +81,11 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         state.tap.effect(now, &effect);
         let Effect::Reply { reply, .. } = effect else { unreachable!("it was made above") };
         reply
+    }
+
+    /// The timer is one of the server's runtime, because a caller within the process may have none.
+    fn pause(&self) -> impl Future<Output = ()> {
+        let _entered = self.runtime.as_ref().map(Handle::enter);
+        self.env.sleep_until(self.env.now().plus_ns(PAUSE_NS))
     }
 }
