@@ -182,12 +182,6 @@ impl<S: StateMachine> Running<S> {
         !self.core.lacks_state() && !self.snapshots.is_restoring()
     }
 
-    /// Returns whether the log must leave the disk's room to a snapshot.
-    pub(super) fn holds_rotation(&self) -> bool {
-        let is_stuck = self.core.log().is_damaged() || self.core.lacks_state();
-        self.snapshots.need_last_room(if is_stuck { self.seat.applied() } else { self.core.commit_index() })
-    }
-
     /// The last entry that is both durable here and committed. Behind it, the log may contradict a leader's snapshot.
     pub(super) fn settled(&self) -> LogIndex {
         self.core.durable_log().index.min(self.core.commit_index())

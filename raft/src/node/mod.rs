@@ -23,6 +23,7 @@ pub mod request;
 mod reserve;
 mod restore;
 mod schedule;
+mod shortage;
 mod snapshots;
 mod turns;
 mod under_way;
@@ -397,7 +398,7 @@ impl<S: StateMachine> Node<S> {
         };
         #[cfg(feature = "mutants")]
         running.seat.plant(self.config.raft.bug, now);
-        running.snapshots.plan_for_room(&self.store);
+        running.plan_for_room(&self.store);
         if running.applies_at_once(&self.config.raft, self.pace) {
             running.apply_committed(&mut self.store, out);
         } else {

@@ -5,13 +5,12 @@
 //! the file's place, too.
 //!
 //! The file is made a segment longer than it stays. If the disk refuses that, it will soon be full: the node takes a snapshot at
-//! once, and keeps no more of its log than it must. Until there is room again, it takes another one whenever that frees a segment.
-//! The log begins no segment meanwhile, because that would take the snapshot's room.
+//! once, and keeps no more of its log than it must.
 //!
-//! Not here: the snapshots ([`super::snapshots`]).
+//! Not here: the snapshots ([`super::snapshots`]), and how a node goes on without room ([`super::shortage`]).
 
 use crate::config::Config;
-use crate::process::{DiskOp, FileName};
+use crate::process::{DiskError, DiskOp, FileName};
 use crate::store::names::reserve_name;
 
 /// The file that sets room aside.
@@ -29,6 +28,7 @@ pub(super) struct Reserve {
 /// The outcome of the last attempt to make the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Room {
+    /// The disk has not refused it for lack of room.
     Enough,
     /// The node has just started, perhaps because its disk is full.
     Unknown,
@@ -94,13 +94,14 @@ impl Reserve {
     }
 
     /// Takes the end of an operation. Returns whether the disk has just turned out to have no room.
-    pub fn done(&mut self, is_ok: bool) -> bool {
+    pub fn done(&mut self, error: Option<DiskError>) -> bool {
         let Some(step) = self.step else { return false }; // The file is about to be removed.
-        if !is_ok {
+        if error == Some(DiskError::NoSpace) {
             self.step = None;
             return std::mem::replace(&mut self.room, Room::Short) != Room::Short;
         }
         self.step = match step {
+            _ if error.is_some() => None,
             Step::Create => Some(Step::Allocate),
             Step::Allocate => Some(Step::Shorten),
             Step::Shorten => None,

@@ -286,27 +286,13 @@ impl<S: StateMachine> Snapshots<S> {
         self.reserve.room()
     }
 
-    /// Plans a snapshot that frees a segment, if the disk is short of room. That is tried anew after each snapshot, or they might
-    /// follow each other for ever.
-    #[inline]
-    pub fn plan_for_room(&mut self, store: &Wal) {
-        if self.room() == Room::Short && self.draft.is_none() && !self.reserve.is_wanted() {
-            self.schedule.free_a_segment(store);
-        }
+    /// Returns whether the room is being tried, or is about to be. A file that was refused may keep all room until it is removed.
+    pub fn is_trying_room(&self) -> bool {
+        self.reserve.is_wanted() && self.draft.is_none() || !self.garbage.is_empty() || self.removes && self.writing.is_some()
     }
 
-    /// Returns whether a snapshot may need the disk's last room, and comes without further entries. `reachable` is the last index
-    /// that the node can apply.
-    pub fn need_last_room(&self, reachable: LogIndex) -> bool {
-        let is_testing = self.reserve.is_wanted() && self.draft.is_none();
-        match self.room() {
-            Room::Enough => false,
-            Room::Unknown => is_testing,
-            Room::Short => is_testing || self.is_taking() || self.schedule.is_due(reachable),
-        }
-    }
-
-    const fn is_taking(&self) -> bool {
+    /// Returns whether this node writes a snapshot of its own state.
+    pub const fn is_taking(&self) -> bool {
         matches!(self.draft, Some(Draft { source: Source::State(..), .. }))
     }
 
@@ -441,7 +427,7 @@ impl<S: StateMachine> Snapshots<S> {
             return None; // A file that could not be removed stays until the next boot.
         }
         if self.reserve.take_under_way() {
-            if self.reserve.done(result.is_ok()) {
+            if self.reserve.done(result.as_ref().err().copied()) {
                 self.schedule.take_soon();
             }
             if result.is_err() {

@@ -4,7 +4,9 @@
 
 use squall_raft::applier::kv::Kv;
 use squall_raft::config::Snapshots;
+use squall_raft::message::{Body, SnapshotPart};
 use squall_raft::node::request::{Refused, Reply, Request};
+use squall_raft::observation::Observation;
 use squall_raft::process::DiskError;
 use squall_raft::store::names::reserve_name;
 use squall_raft::store::snapshot::file_name;
@@ -143,15 +145,32 @@ fn a_follower_that_catches_up_leaves_the_last_room_to_its_snapshot() {
     assert_eq!((starts, index), (1, 200));
 }
 
-/// The log grows by a segment during each snapshot, so there is always another one to free.
-#[test]
-fn snapshots_for_room_end_when_the_disk_has_room_again() {
+/// A follower with a snapshot, whose disk has refused to set room aside. It has room again now.
+fn after_a_shortage() -> Member<Kv> {
     let mut member = follower();
     (1..=5).for_each(|index| flood(&mut member, index));
     member.room = member.used() + 4_096;
     member.answers(Request::Snapshot);
     assert!(member.node.may_lack_room());
     member.room = usize::MAX;
+    member
+}
+
+#[test]
+fn snapshots_for_room_end_when_the_disk_has_room_again() {
+    let mut member = after_a_shortage();
+    (6..200).for_each(|index| flood(&mut member, index));
+    assert!(!member.node.may_lack_room());
+    let taken = member.observed.iter().filter(|seen| matches!(seen, Observation::SnapshotTaken { .. }));
+    assert_eq!(taken.count(), 3, "on order, at the refusal, and for one segment");
+}
+
+#[test]
+fn half_a_snapshot_of_an_earlier_leader_stops_no_snapshot_for_room() {
+    let mut member = after_a_shortage();
+    let part = SnapshotPart { last: LogId::new(1, 999), file_bytes: 9, offset: 0, bytes: vec![0].into() };
+    hear(&mut member, Body::Snapshot { part: Box::new(part) });
+    member.disk_works();
     (6..200).for_each(|index| flood(&mut member, index));
     assert!(!member.node.may_lack_room());
 }

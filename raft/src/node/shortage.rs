@@ -1,0 +1,39 @@
+//! A node whose disk is short of room.
+//!
+//! It takes a snapshot whenever that frees a segment. Its log begins no segment meanwhile: a follower that catches up would fill
+//! the snapshot's room, and could never start again. The room is tried anew after each snapshot, so the shortage ends by itself.
+//!
+//! Not here: the file that tries the room ([`super::reserve`]).
+
+use super::Running;
+use super::reserve::Room;
+use crate::applier::StateMachine;
+use crate::store::wal::Wal;
+
+impl<S: StateMachine> Running<S> {
+    /// Plans the snapshot that frees the next segment, if the disk is short of room.
+    #[inline]
+    pub(super) fn plan_for_room(&mut self, store: &Wal) {
+        let snapshots = &mut self.snapshots;
+        if snapshots.room() == Room::Short && !snapshots.is_taking() && !snapshots.is_trying_room() {
+            snapshots.schedule.free_a_segment(store);
+        }
+    }
+
+    /// Returns whether the log must wait before it begins a segment. It waits only for work that needs no further write of the log.
+    pub(super) fn holds_rotation(&self) -> bool {
+        match self.snapshots.room() {
+            Room::Enough => false,
+            Room::Unknown => self.snapshots.is_trying_room(),
+            Room::Short => self.snapshots.is_trying_room() || self.awaits_snapshot(),
+        }
+    }
+
+    fn awaits_snapshot(&self) -> bool {
+        let Self { core, snapshots, seat, .. } = self;
+        let reachable = if core.log().is_damaged() || core.lacks_state() { seat.applied() } else { core.commit_index() };
+        // A snapshot beyond the durable log frees all segments. A leader may take one after the other, because others commit for it.
+        let frees_more = core.snapshot().index <= core.durable_log().index;
+        frees_more && (snapshots.is_taking() || snapshots.schedule.is_due(reachable))
+    }
+}
