@@ -48,11 +48,15 @@ pub(super) fn judge<M: StateMachine>(
 fn append<M: StateMachine>(node: &mut LoneNode<'_, M>, config: &Config, last: &mut LogId) -> Result<(), String> {
     let (prev, commit) = (*last, last.index.next());
     last.index = commit;
-    let mut told_boot = 0;
+    let (mut told_boot, first_boot) = (0, node.boots);
     for _ in 0..STEPS_MAX {
         let durable = node.node.core().map(|core| core.durable_log().index);
         if durable.is_some() && told_boot < node.boots {
             told_boot = node.boots;
+            // The leader may find the node only after the snapshot with which it starts.
+            if told_boot > first_boot && node.draw(2) == 0 {
+                node.settle()?;
+            }
             let entries = entries_behind(prev, prev.term, [Payload::Noop]);
             deliver(node, envelope(config, prev.term), Body::Append { prev, entries, commit })?;
         } else if durable == Some(commit) {

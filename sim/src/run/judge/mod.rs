@@ -540,8 +540,11 @@ impl Judge {
     fn disk_done(&mut self, (at_ns, number): (u64, u64), node: u64, what: &DiskOp, is_ok: bool, disk: &Disk) {
         self.compaction.disk_ended(node, what);
         if !is_read(what) {
-            self.obligations.disk_ended(node, at_ns);
-            self.stability.wrote(at_ns, node);
+            // An operation that fails does not show that the disk works.
+            self.obligations.disk_ended(node, is_ok.then_some(at_ns));
+            if is_ok {
+                self.stability.wrote(at_ns, node);
+            }
         }
         self.marks.hit_if(is_ok && is_rotation(what), Mark::SegmentRotated);
         self.marks.hit_if(is_ok && self.is_zeroing(node, what), Mark::LogZeroedAhead);

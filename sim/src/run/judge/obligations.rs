@@ -84,10 +84,12 @@ impl Obligations {
         }
     }
 
-    pub fn disk_ended(&mut self, node: u64, at_ns: u64) {
+    /// Records the end of an operation, with its time if it has succeeded.
+    pub fn disk_ended(&mut self, node: u64, worked_ns: Option<u64>) {
         if let Some(debts) = self.of(node) {
             debts.disk_ops = debts.disk_ops.saturating_sub(1);
-            debts.disk_idle_since_ns = debts.disk_idle_since_ns.filter(|_| debts.disk_ops > 0).map(|_| at_ns);
+            debts.disk_idle_since_ns =
+                debts.disk_idle_since_ns.filter(|_| debts.disk_ops > 0).map(|since| worked_ns.unwrap_or(since));
         }
     }
 
@@ -142,9 +144,9 @@ mod tests {
         assert!(obligations.sent_heartbeat(1, 12 * SECOND).is_some());
         assert!(obligations.sent_heartbeat(2, 12 * SECOND).is_none());
         obligations.disk_began(1);
-        obligations.disk_ended(1, 12 * SECOND);
+        obligations.disk_ended(1, Some(12 * SECOND));
         assert!(obligations.sent_heartbeat(1, 13 * SECOND).is_none(), "it got something done");
-        obligations.disk_ended(1, 14 * SECOND);
+        obligations.disk_ended(1, Some(14 * SECOND));
         assert!(obligations.sent_heartbeat(1, 99 * SECOND).is_none(), "all is done");
     }
 
