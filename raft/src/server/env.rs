@@ -32,6 +32,11 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// Ends when the clock shows at least `at`. Polling it often is cheap. Dropping it cancels the alarm.
     fn sleep_until(&self, at: LocalTime) -> impl Future<Output = ()> + Send + 'static;
 
+    /// Like [`Self::sleep_until`], for a caller of a server. That caller may run where there are no timers.
+    fn pause_until(&self, at: LocalTime) -> impl Future<Output = ()> + Send + 'static {
+        self.sleep_until(at)
+    }
+
     /// Runs a future beside the caller until it ends or is aborted.
     fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) -> Self::Task;
 

@@ -5,10 +5,11 @@
 use std::io;
 use std::net::SocketAddr;
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
+use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 
 use super::descriptors::{self, Kept};
@@ -45,6 +46,8 @@ pub struct Native {
     disk_beside: Option<DiskThread>,
     kept: Arc<Mutex<Option<Kept>>>,
     worker: WorkThread,
+    /// The runtime of the first task.
+    runtime: Arc<OnceLock<Handle>>,
 }
 
 /// The time since this machine was started. It goes on while the machine is suspended, so a leader that was suspended knows that
@@ -81,6 +84,7 @@ impl Native {
             disk_beside: None,
             kept: Arc::default(),
             worker: WorkThread::default(),
+            runtime: Arc::default(),
         }
     }
 
@@ -112,7 +116,13 @@ impl Env for Native {
         tokio::time::sleep(left.min(FAR))
     }
 
+    fn pause_until(&self, at: LocalTime) -> impl Future<Output = ()> + Send + 'static {
+        let _entered = self.runtime.get().map(Handle::enter);
+        self.sleep_until(at)
+    }
+
     fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
+        self.runtime.get_or_init(Handle::current);
         tokio::spawn(future).abort_handle()
     }
 

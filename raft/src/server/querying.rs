@@ -5,7 +5,6 @@
 
 use std::sync::atomic::Ordering;
 
-use tokio::runtime::Handle;
 use tokio::sync::SemaphorePermit;
 
 use super::answers::{Answer, Numbered, Ready, bytes_of};
@@ -66,7 +65,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     pub(super) async fn answer_one(&self, _turn: &SemaphorePermit<'_>, to: RequestId, query: &[u8]) -> Reply {
         if self.queried_ns.load(Ordering::Relaxed) >= QUERIES_NS {
             self.queried_ns.store(0, Ordering::Relaxed);
-            self.pause().await;
+            self.env.pause_until(self.env.now().plus_ns(PAUSE_NS)).await;
         }
         // Before the lock, as in `handle`.
         let _told = self.tell_of_panic();
@@ -81,11 +80,5 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         state.tap.effect(now, &effect);
         let Effect::Reply { reply, .. } = effect else { unreachable!("it was made above") };
         reply
-    }
-
-    /// The timer is one of the server's runtime, because a caller within the process may have none.
-    fn pause(&self) -> impl Future<Output = ()> {
-        let _entered = self.runtime.as_ref().map(Handle::enter);
-        self.env.sleep_until(self.env.now().plus_ns(PAUSE_NS))
     }
 }

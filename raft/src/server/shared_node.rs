@@ -13,7 +13,6 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, Weak};
 
-use tokio::runtime::Handle;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Notify, Semaphore, mpsc};
 
@@ -49,8 +48,6 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     pub(super) turns: Arc<Semaphore>,
     /// The time that queries have taken since the last pause.
     pub(super) queried_ns: AtomicU64,
-    /// The runtime in which the server was started, if it is tokio's.
-    pub(super) runtime: Option<Handle>,
     /// The room for long answers.
     pub(super) room: Room,
     pub(super) state: Mutex<NodeState<S>>,
@@ -182,7 +179,6 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             waiting: Waiting::default(),
             turns: Arc::new(Semaphore::new(1)),
             queried_ns: AtomicU64::new(0),
-            runtime: Handle::try_current().ok(),
             room: Room::new(&limits),
             state: Mutex::new(state),
             back: Condvar::new(),

@@ -52,7 +52,11 @@ impl StateMachine for Slow {
         self.applied.to_string().into()
     }
 
-    fn query(&self, _: &[u8]) -> Bytes {
+    fn query(&self, query: &[u8]) -> Bytes {
+        if query == b"long" {
+            #[expect(clippy::disallowed_methods, reason = "a real thread must be slow here")]
+            std::thread::sleep(Duration::from_millis(20));
+        }
         self.applied.to_string().into()
     }
 
@@ -225,4 +229,17 @@ async fn a_client_whose_requests_take_all_places_hears_that_the_server_is_alive(
     while answered < 5 {
         answered += u32::from(client.hear().await.expect("an open connection") != Incoming::Ping);
     }
+}
+
+/// The second query follows a pause.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_caller_within_the_process_needs_no_timers() {
+    let (server, ..) = start(&folder("caller-without-timers"), None).await;
+    until("that the node runs", || server.look(|node| node.core().is_some())).await;
+    let caller = tokio::task::spawn_blocking(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread().build().expect("a runtime");
+        [(); 2].map(|()| runtime.block_on(server.call(Request::LocalQuery { query: "long".into() })))
+    });
+    let replies = in_time("two answers", caller).await.expect("no panic");
+    assert!(replies.iter().all(|reply| matches!(reply, Reply::Answered { .. })), "{replies:?}");
 }
