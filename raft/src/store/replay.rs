@@ -228,8 +228,10 @@ mod tests {
     use super::*;
     use crate::entry::Entry;
     use crate::log_view::View;
+    use crate::membership::Configuration;
     use crate::store::Identity;
     use crate::store::format::{Cursor, FrameHeader, SegmentId};
+    use crate::types::NodeId;
 
     const SEGMENT: SegmentId = SegmentId { base: LogIndex(1), unique: 1 };
 
@@ -288,6 +290,17 @@ mod tests {
         take(&mut replay, [Record::Purge { through: LogId::new(1, 5) }]).unwrap();
         assert!(replay.is_complete());
         assert_eq!((replay.last(), replay.log.head(), replay.log.len()), (LogIndex(6), LogId::new(1, 5), 1));
+    }
+
+    #[test]
+    fn a_counted_log_knows_the_changes_of_the_members_that_it_still_has() {
+        let mut replay = Replay::counting_before(&FileHeader::first(Identity::default(), SEGMENT));
+        let members = Configuration::of_voters([NodeId(1)]).unwrap();
+        let change = Entry { id: LogId::new(1, 2), payload: Payload::Configuration(members.into()) };
+        take(&mut replay, [entry(1), Record::Entry(change)]).unwrap();
+        assert_eq!([1, 2].map(|index| replay.changes_members_behind(LogIndex(index))), [true, false]);
+        take(&mut replay, [Record::Truncate { last: LogIndex(1) }]).unwrap();
+        assert!(!replay.changes_members_behind(LogIndex(0)));
     }
 
     /// A new segment may begin with a truncation to the purged entry, and the segments before it are removed.
