@@ -226,6 +226,8 @@ impl Label for Message {
         match self.body.carried() {
             Carried::Entries(entries) if !entries.is_empty() => Lane::Bulk,
             Carried::Command(_) => Lane::Bulk,
+            // An append without entries asks whether earlier ones have arrived, so it must not overtake them.
+            Carried::Entries(_) if matches!(self.body, Body::Append { .. }) => Lane::Bulk,
             Carried::Entries(_) | Carried::Nothing => Lane::Control,
         }
     }

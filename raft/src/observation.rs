@@ -434,6 +434,17 @@ observations! {
         says(f): write!(f, "is told to campaign in term {term}"),
         hashed(sink): tagged(sink, 14, term.0),
     }
+
+    /// A follower lacks entries that it has acknowledged to this leader. The leader sends them again.
+    FollowerLostEntries {
+        /// The follower.
+        follower: NodeId,
+        /// The highest index that it had acknowledged.
+        acknowledged: LogIndex,
+    } for Audience::Warned("a follower has lost entries that it had acknowledged, and gets them again; check its disk") => {
+        says(f): write!(f, "finds that node {follower} has lost entries that it had acknowledged up to {acknowledged}"),
+        hashed(sink): tagged_pair(sink, 60, follower.0, acknowledged.0),
+    }
 }
 
 /// A role without its data.

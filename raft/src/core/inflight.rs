@@ -3,12 +3,19 @@
 //! Two limits apply, because many small appends fill a queue and a few large ones fill memory. The number of appends
 //! never exceeds its limit. The bytes may exceed theirs by one append at most, so that this limit never cuts an append
 //! short. An acknowledgement covers all earlier appends, so appends leave the queue only at its front.
+//!
+//! A *window* fits the stream to its link, which may carry far less than the limits allow. It begins small, and doubles with each
+//! round trip in which it is full. It does not grow while appends queue up on the link. A loss begins a new stream.
+//!
 //! Not here: the content of the appends and the reasons to send them ([`super::progress`]).
 
 use std::collections::VecDeque;
 
 use crate::limit::Limit;
 use crate::types::LogIndex;
+
+/// The window of a new stream, in payload bytes. It is about as large as the first window of TCP.
+const FIRST_WINDOW_BYTES: u64 = 16 << 10;
 
 /// The limits on the appends under way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,6 +31,10 @@ pub struct Room {
 pub struct Inflight {
     appends: VecDeque<Sent>,
     bytes: u64,
+    /// The bytes by which the window has grown.
+    grown_bytes: u64,
+    /// True if the latest heartbeat has arrived before appends that were sent earlier.
+    is_congested: bool,
 }
 
 /// One append that was not acknowledged yet.
@@ -48,9 +59,23 @@ impl Inflight {
 
     /// Removes all appends that `matched` acknowledges.
     pub fn acknowledge(&mut self, matched: LogIndex) {
+        let grows = self.fills_window() && !self.is_congested;
         while let Some(sent) = self.appends.pop_front_if(|sent| sent.end <= matched) {
             self.bytes -= sent.bytes;
+            if grows {
+                self.grown_bytes = self.grown_bytes.saturating_add(sent.bytes);
+            }
         }
+    }
+
+    /// Returns whether the window forbids another append. Like the limit on bytes, it never cuts an append short.
+    pub(super) const fn fills_window(&self) -> bool {
+        self.bytes >= FIRST_WINDOW_BYTES.saturating_add(self.grown_bytes)
+    }
+
+    /// Notes whether appends queue up on the link.
+    pub(super) const fn set_congested(&mut self, is_congested: bool) {
+        self.is_congested = is_congested;
     }
 
     /// The last index that is under way.
@@ -151,6 +176,23 @@ mod tests {
                 prop_assert_eq!(inflight.last(), twin.0.iter().map(|sent| sent.end).max());
             }
         }
+    }
+
+    #[test]
+    fn the_window_doubles_with_each_round_trip_unless_the_link_is_congested() {
+        let (mut inflight, mut end) = (Inflight::default(), LogIndex(0));
+        let mut round_trip = |appends_max, is_congested| {
+            inflight.set_congested(is_congested);
+            while !inflight.fills_window() && inflight.len() < appends_max {
+                end = end.next();
+                inflight.push(Sent { end, bytes: FIRST_WINDOW_BYTES / 4 });
+            }
+            let appends = inflight.len();
+            inflight.acknowledge(end);
+            appends
+        };
+        assert_eq!([(); 9].map(|()| round_trip(3, false)), [3; 9], "a window that is never full does not grow");
+        assert_eq!([false, false, true, true, false, false].map(|is| round_trip(99, is)), [4, 8, 16, 16, 16, 32]);
     }
 
     /// One append may exceed the limit, but no further one is sent after it.

@@ -308,11 +308,14 @@ impl Core {
         self.go_on_with_handover(now, out);
     }
 
-    /// Notes an acknowledgement, which is true in every session of its term. Impossible ones are refused earlier
-    /// ([`super::validation`]).
+    /// Notes an acknowledgement, which is true in every session of its term, unless the follower has lost entries since.
+    /// Impossible ones are refused earlier ([`super::validation`]).
     fn note_matched(&mut self, answer: Envelope, matched: LogIndex, out: &mut impl Output) {
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(progress) = leader.progress_mut(answer.from.node) else { return };
+        if progress.precedes_loss(answer.session) {
+            return;
+        }
         // An acknowledgement without news can still be the answer to a probe or a snapshot, but only within the same session.
         let is_awaited = matched == progress.next.prev() || progress.snapshot().is_some_and(|last| last.index == matched);
         let answers_probe = answer.session == progress.session && is_awaited;
@@ -336,9 +339,10 @@ impl Core {
             refuse(Refusal::Malformed, out); // Each log begins there.
             return;
         }
-        // The earlier process of a renewed member may have answered for the empty folder. A voter must be renewed instead.
-        if prev <= progress.matched && !self.members.current.is_voter(answer.from.node) {
-            progress.matched = LogIndex(0);
+        // Its disk has lost them, or the earlier process of a renewed member has answered for the empty folder.
+        if prev <= progress.matched {
+            let acknowledged = progress.forget_matched();
+            out.push(Effect::Observe(Observation::FollowerLostEntries { follower: answer.from.node, acknowledged }));
         }
         let is_purged = prev <= self.log.head().index;
         #[cfg(feature = "mutants")]
@@ -349,7 +353,7 @@ impl Core {
             self.replicate(out);
             return;
         }
-        let bound = LogId { term: hint.term, index: hint.index.min(prev.prev()) };
+        let bound = LogId { term: hint.term, index: hint.index.min(prev.prev()).min(progress.next.prev()) };
         let agreed_at_most = self.log.last_not_above(bound).index;
         #[cfg(feature = "mutants")]
         let agreed_at_most = match self.config.bug {
@@ -389,11 +393,21 @@ impl Core {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
-        if let Some(progress) = leader.progress_mut(answer.from.node).filter(|progress| progress.session == answer.session) {
-            progress.heartbeat_answered(answer.round, tail);
+        let round = leader.round;
+        // Half an interval, because the answers to two heartbeats may arrive closer together than those have left.
+        let interval_ns = self.config.timing.heartbeat_interval_ns / 2;
+        if let Some(progress) = leader.progress_mut(answer.from.node).filter(|progress| progress.session == answer.session)
+            && let Some(missing) = progress.compare_tail(answer.round, tail, now, interval_ns)
+            && progress.next > self.log.head().index
+        {
+            // The term of a purged entry is unknown. A follower that lacks it also lacks the head.
+            let index = missing.max(self.log.head().index);
+            let prev = LogId { term: self.log.term_at(index).unwrap_or_default(), index };
+            let check = Body::Append { prev, entries: Entries::default(), commit: self.commit };
+            self.send(answer.from.node, answer.session, round, check, IoId::NOTHING, out);
         }
         self.acknowledge_round(now, answer.from.node, answer.round, out);
-        // This sends something if appends were lost, if the answer made room in a pipeline, or if a missing payload has
+        // This sends something if a probe is due, if the answer made room in a pipeline, or if a missing payload has
         // been read back.
         self.replicate(out);
     }

@@ -27,6 +27,10 @@ mod log_time;
 
 mod shipments;
 
+mod lost_entries;
+
+mod narrow_links;
+
 mod slow_disk;
 
 mod follower_reads;

@@ -108,7 +108,7 @@ fn a_follower_with_a_stalled_disk_gets_no_copies_of_an_append() {
         group.members[0].tick();
         for message in take(&mut group.members[0].sent) {
             let to = usize::from(message.envelope.to.node == NodeId(3)) + 1;
-            appends += usize::from(matches!(message.body, Body::Append { .. }));
+            appends += usize::from(matches!(&message.body, Body::Append { entries, .. } if !entries.is_empty()));
             group.members[to].input(Input::Message { from: NodeId(1), message });
             for message in take(&mut group.members[to].sent) {
                 group.members[0].input(Input::Message { from: message.envelope.from.node, message });

@@ -227,7 +227,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
                 (_, index) => index,
             };
             let found = progress.matched.0;
-            if found > expected || found < expected && !self.judge.has_regrouped() {
+            let may_forget = self.judge.has_regrouped() || pipelines.has_lost(node.0, follower.0, term);
+            if found > expected || found < expected && !may_forget {
                 return Err(format!("found node {follower} matched at {found}, and it has acknowledged index {expected}"));
             }
         }

@@ -5,13 +5,21 @@
 //!   Probe ---------------> Replicate  <--- acknowledgements come in
 //!   | ^   one append at        |
 //!   | |   a time               |
-//!   | +------ Rejected, or a heartbeat's answer shows a gap
+//!   | +------ Rejected, or a heartbeat's answer lacks acknowledged entries
 //!   |
 //!   +-- Rejected at the head of the log --> Snapshot ---- Appended ---> Replicate
 //! ```
 //!
 //! A restart of replication opens a new *session*. Rejections and gaps that are reported in older sessions are ignored,
 //! so that a broken pipeline restarts replication only once (the follower's side: [`super::role::Gap`]).
+//!
+//! A heartbeat's answer may lack entries that were sent before it. They are lost, or they wait on a narrow link, and the heartbeat
+//! has overtaken them. So the leader does not repeat them. It sends a *check*: an append without entries, which travels behind them.
+//! The follower rejects it only if they are lost.
+//!
+//! A follower's disk may lose entries that it has acknowledged. If a heartbeat's answer lacks such entries, the leader probes at
+//! `matched`. Only a rejection of that probe proves the loss, because a follower that has restarted may report less than it has.
+//!
 //! Not here: the limits on appends under way ([`super::inflight`]). Read next: [`super::replication`].
 
 mod shipment;
@@ -39,11 +47,31 @@ pub struct Progress {
     /// The limits that delay this follower now: one holds appends back, the other cuts them short.
     pub bound: [Option<Limit>; 2],
     mode: Mode,
-    /// Round and `next` of the oldest heartbeat that is not answered yet. An answer to it or to a later one shows
-    /// whether everything that was sent before it has arrived.
-    checkpoint: Option<(u64, LogIndex)>,
+    checkpoint: Option<Checkpoint>,
+    /// The time of the latest check in this session, and whether it has asked for the last entry that was sent.
+    checked: Option<(LocalTime, bool)>,
+    /// The first session after the follower's latest loss of acknowledged entries.
+    whole_since: Option<u32>,
     /// The entries that it lacked at the last purge, while it [catches up](Self::catches_up).
     lag: Option<u64>,
+}
+
+/// The oldest heartbeat that is not answered yet, and the progress when it left. An answer to it or to a later one shows whether
+/// everything that was sent before it has arrived.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Checkpoint {
+    round: u64,
+    next: LogIndex,
+    matched: LogIndex,
+}
+
+/// The things that were sent before a heartbeat, and are missing in its answer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Missing {
+    /// Appends, with the lowest and the highest index that a check may ask for.
+    Appends { first: LogIndex, last: LogIndex },
+    /// Parts of a snapshot, for so long that they are sent again.
+    Parts,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,6 +101,8 @@ impl Progress {
             bound: [None; 2],
             mode: Mode::Probe { waiting: None },
             checkpoint: None,
+            checked: None,
+            whole_since: None,
             lag: None,
         }
     }
@@ -89,7 +119,7 @@ impl Progress {
     pub fn may_send(&self, last: LogIndex, room: Room) -> bool {
         match &self.mode {
             Mode::Probe { waiting } => waiting.is_none(),
-            Mode::Replicate { inflight } => self.next <= last && inflight.bound_by(room).is_none(),
+            Mode::Replicate { inflight } => self.next <= last && inflight.bound_by(room).is_none() && !inflight.fills_window(),
             Mode::Snapshot(_) => false,
         }
     }
@@ -156,7 +186,7 @@ impl Progress {
     #[must_use]
     pub fn rejection_is_news(&self, prev: LogIndex) -> bool {
         match self.mode {
-            Mode::Probe { .. } => prev == self.next.prev(),
+            Mode::Probe { waiting } => prev == self.next.prev() || waiting.is_some_and(|probe| probe.end == prev),
             Mode::Replicate { .. } => prev > self.matched && prev < self.next,
             Mode::Snapshot(_) => false,
         }
@@ -167,7 +197,18 @@ impl Progress {
         self.next = agreed_at_most.max(self.matched).next();
         self.session = self.session.wrapping_add(1);
         self.mode = Mode::Probe { waiting: None };
-        self.checkpoint = None;
+        (self.checkpoint, self.checked) = (None, None);
+    }
+
+    /// Forgets the acknowledgements of a follower that has lost entries, and returns the highest one. A new session must follow.
+    pub(super) fn forget_matched(&mut self) -> LogIndex {
+        self.whole_since = Some(self.session.wrapping_add(1));
+        std::mem::take(&mut self.matched)
+    }
+
+    /// Returns whether an answer in a session may acknowledge entries that the follower has lost since.
+    pub(super) fn precedes_loss(&self, session: u32) -> bool {
+        self.whole_since.is_some_and(|since| session.wrapping_sub(since) > self.session.wrapping_sub(since))
     }
 
     /// Notes that a heartbeat of this round was sent. If an earlier one is not answered yet, that one stays the
@@ -175,31 +216,64 @@ impl Progress {
     /// heartbeat is then never the one that is answered.
     pub const fn heartbeat_sent(&mut self, round: u64) {
         if self.checkpoint.is_none() {
-            self.checkpoint = Some((round, self.next));
+            self.checkpoint = Some(Checkpoint { round, next: self.next, matched: self.matched });
         }
     }
 
     /// Lets the heartbeat of a round show no loss.
     pub(super) fn heartbeat_overtakes(&mut self, round: u64) {
-        self.checkpoint.take_if(|(since, _)| *since == round);
+        self.checkpoint.take_if(|checkpoint| checkpoint.round == round);
     }
 
-    /// Notes the answer to a heartbeat. True if appends were lost and replication restarts.
-    pub fn heartbeat_answered(&mut self, round: u64, tail: LogIndex) -> bool {
-        let Some((_, sent_before)) = self.checkpoint.take_if(|(since, _)| round >= *since) else {
-            return false;
+    /// Notes the answer to a heartbeat. Returns the index that a check must ask for, if one is due. At most one is due in each
+    /// `interval_ns`, because reads cause hundreds of heartbeats.
+    pub(super) fn compare_tail(&mut self, round: u64, tail: LogIndex, now: LocalTime, interval_ns: u64) -> Option<LogIndex> {
+        let checkpoint = self.take_checkpoint(round)?;
+        if tail < checkpoint.matched && self.inflight().is_some() {
+            self.probe_behind(self.matched);
+            return None;
+        }
+        let Some(Missing::Appends { first, last }) = self.missing(checkpoint, tail) else {
+            self.checked = self.checked.map(|(at, _)| (at, false));
+            return None;
         };
+        if self.checked.is_some_and(|(at, _)| at.is_within_ns(interval_ns, now)) {
+            return None;
+        }
+        // The last entry shows any loss. But if a rejection was lost, the follower repeats it only for the first one (`Gap`).
+        let asks_for_last = !matches!(self.checked, Some((_, true)));
+        self.checked = Some((now, asks_for_last));
+        Some(if asks_for_last { last } else { first })
+    }
+
+    /// Notes the answer to a heartbeat that cannot have overtaken an append. True if appends were lost and replication restarts.
+    ///
+    /// The core does not rely on that order, and sends a check first.
+    pub fn heartbeat_answered(&mut self, round: u64, tail: LogIndex) -> bool {
+        let missing = self.take_checkpoint(round).and_then(|checkpoint| self.missing(checkpoint, tail));
+        match (missing, &mut self.mode) {
+            (Some(Missing::Appends { .. }), Mode::Probe { waiting }) => *waiting = None,
+            (Some(Missing::Appends { .. }), _) => self.probe_behind(tail),
+            (Some(Missing::Parts) | None, _) => {}
+        }
+        missing.is_some()
+    }
+
+    fn take_checkpoint(&mut self, answered_round: u64) -> Option<Checkpoint> {
+        self.checkpoint.take_if(|checkpoint| answered_round >= checkpoint.round)
+    }
+
+    fn missing(&mut self, checkpoint: Checkpoint, tail: LogIndex) -> Option<Missing> {
         match &mut self.mode {
-            Mode::Snapshot(shipment) => shipment.heartbeat_answered(),
+            Mode::Snapshot(shipment) => shipment.heartbeat_answered().then_some(Missing::Parts),
             // The answer to a probe that has arrived waits for the follower's disk. If it gets lost, a heartbeat replaces it.
-            Mode::Probe { waiting } => waiting.take_if(|probe| tail < probe.end).is_some(),
-            Mode::Replicate { .. } => {
-                // All that was sent before the heartbeat should have arrived before it.
-                let lost = tail.next() < sent_before && tail.next() < self.next && self.matched < sent_before.prev();
-                if lost {
-                    self.probe_behind(tail);
-                }
-                lost
+            Mode::Probe { waiting } => waiting
+                .filter(|probe| tail < probe.end)
+                .map(|probe| Missing::Appends { first: self.next.prev(), last: probe.end }),
+            Mode::Replicate { inflight } => {
+                let first = inflight.ends().find(|end| *end > tail).filter(|end| *end < checkpoint.next);
+                inflight.set_congested(first.is_some());
+                first.map(|first| Missing::Appends { first, last: self.next.prev() })
             }
         }
     }
@@ -390,6 +464,36 @@ mod tests {
         let part = SnapshotPart { last: reading.0, file_bytes: 1_000, offset: reading.1, bytes: vec![0; 100].into() };
         assert!(!progress.part_leaves(&part), "it is not wanted any more");
         assert_eq!(progress.take_wanted_part(), Some((reading.0, 500)));
+    }
+
+    #[test]
+    fn a_slow_part_teaches_the_patience_with_the_next_ones() {
+        let (mut progress, mut round, mut repeats) = (feeding(0), 0, Vec::new());
+        for part in 1..=4 {
+            let mut sent = 0;
+            for _ in 0..20 {
+                sent += usize::from(send_part(&mut progress).is_some());
+                round += 1;
+                progress.heartbeat_sent(round);
+                progress.heartbeat_answered(round, LogIndex(0));
+            }
+            assert!(progress.part_arrived(100 * part));
+            repeats.push(sent - 1);
+        }
+        assert_eq!(repeats, [2, 0, 0, 0]);
+    }
+
+    #[test]
+    fn fewer_parts_are_under_way_after_a_loss() {
+        let mut progress = feeding(400);
+        let mut under_way = Vec::new();
+        for round in 0..=12 {
+            under_way.push(std::iter::from_fn(|| send_part(&mut progress)).count());
+            progress.heartbeat_sent(round);
+            progress.heartbeat_answered(round, LogIndex(0));
+        }
+        under_way.retain(|parts| *parts > 0);
+        assert_eq!(under_way, [4, 2, 1]);
     }
 
     #[test]

@@ -19,12 +19,13 @@ pub(super) struct Shipment {
     /// The length of the longest part.
     part_bytes: u64,
     /// The most bytes under way, unless a single part is longer. The follower tells it. Older releases take one part at a time.
+    /// It is halved with each loss, because the link may have no room for so many parts.
     room_bytes: u64,
     is_reading: bool,
     /// The number of heartbeats that were answered since the last news of a part.
     heartbeats: u32,
     /// The number of answered heartbeats after which the parts under way count as lost. It doubles with each loss, because a part
-    /// takes long on a slow link.
+    /// takes long on a slow link. For the same reason, it begins at twice the number that the part before has taken.
     patience: u32,
     /// The answers to heartbeats that may still come without a new request for this snapshot; 0 if the follower did not ask for it.
     asked_for: u32,
@@ -79,6 +80,7 @@ impl Shipment {
         if lost {
             self.go_to(self.offset);
             self.patience = (2 * self.patience).min(PATIENCE.1);
+            self.room_bytes /= 2;
             self.losses = self.losses.saturating_add(1);
             if self.losses >= REPAIR_LOSSES_MAX {
                 self.asked_for = 0;
@@ -183,6 +185,7 @@ impl Progress {
     pub fn has_room(&mut self, last: LogId, bytes: u64) {
         if let Mode::Snapshot(shipment) = &mut self.mode
             && shipment.last == last
+            && shipment.offset == 0
         {
             shipment.room_bytes = bytes;
             // The first part has arrived. If it was sent again, the follower's disk was the cause, and no slow link.
@@ -221,6 +224,7 @@ impl Progress {
         }
         shipment.patience = PATIENCE.0;
         if offset > shipment.furthest {
+            shipment.patience = shipment.waited.saturating_mul(2).clamp(PATIENCE.0, PATIENCE.1);
             (shipment.furthest, shipment.losses, shipment.restarts, shipment.waited) = (offset, 0, 0, 0);
         }
         true

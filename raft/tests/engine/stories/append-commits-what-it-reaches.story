@@ -17,6 +17,9 @@ heartbeat 1
 drop 1->2
 deliver 1->3
 deliver 3->1
+# The leader's check is rejected.
+deliver 1->3
+deliver 3->1
 expect 1->3 carries 1
 deliver 1->3
 expect 3 commit 2

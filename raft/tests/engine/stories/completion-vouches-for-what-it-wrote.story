@@ -29,6 +29,9 @@ drop 2->3 all
 heartbeat 2
 deliver 2->3
 deliver 3->2
+# The leader's check is rejected.
+deliver 2->3
+deliver 3->2
 deliver 2->3
 expect 3 log 1 2 2
 # The first write, 1.2, is durable.

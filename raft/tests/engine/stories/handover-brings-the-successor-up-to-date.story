@@ -16,6 +16,9 @@ expect y refused
 heartbeat 1
 deliver 1->2
 deliver 2->1
+# The leader's check is rejected.
+deliver 1->2
+deliver 2->1
 deliver 1->2
 durable 2
 expect 2 disk 1 1

@@ -5,7 +5,8 @@
 # leader starts over behind `a`. The one behind that misses the same entries, which was said
 # already: it is not answered, and the leader starts over only once.
 # Then the last append, with `e`, is lost. Nothing is behind it that could be rejected, but
-# the heartbeat's answer tells how far the follower's log agrees, and that is not enough.
+# the heartbeat's answer tells how far the follower's log agrees, and that is not enough. The
+# leader checks with an append without entries. That is rejected, so `e` is sent again.
 cluster 2
 campaign 1
 settle

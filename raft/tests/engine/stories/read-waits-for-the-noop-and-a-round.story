@@ -22,7 +22,7 @@ deliver 2->1
 expect a ready 3
 expect b open
 expect 1 commit 0
-deliver 1->2 #2
+deliver 1->2 #3
 deliver 2->1
 expect b ready 3
 settle

@@ -15,9 +15,9 @@ heartbeat 1
 deliver 1->2
 heartbeat 1
 deliver 2->1
-# The lost append is sent again, behind the two heartbeats that are under way.
+# A check leaves, behind the two heartbeats that are under way.
 expect 1->2 carries 3
-# Their answers are of the session that is over; they start nothing anew.
+# Their answers come at the same moment, so they cause no further checks.
 deliver 1->2
 deliver 1->2
 deliver 2->1 all

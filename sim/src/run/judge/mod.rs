@@ -346,9 +346,10 @@ impl Judge {
         if let Some(broken) = broken.or_else(|| self.operators.sent(at_ns, node, message)) {
             self.violation.get_or_insert(broken);
         }
-        // A leader's records begin anew when the members change.
+        // A leader's records begin anew when the members change, and when a follower has lost entries.
         if let Body::Snapshot { part } = &message.body
             && !self.has_regrouped
+            && !self.pipelines.has_lost(node, to, term)
         {
             let needless = self.shipments.sent(&message.envelope, part, self.pipelines.acknowledged(node, to, term).1);
             self.found(needless);

@@ -1,8 +1,8 @@
 //! The pipelines of leaders: the appends under way to one follower keep to `inflight_appends_max` and `inflight_bytes_max`.
 //!
 //! The judge counts what leaves and what is acknowledged. It begins when a follower has answered the first append of a
-//! replication session, because from then on entries stream out. Within a session, an append is repeated only if the answer to a
-//! heartbeat lacks its entries. Not here: the engine's own count (`squall_raft::core::inflight`).
+//! replication session, because from then on entries stream out. Within a session, no entry is sent twice: only a rejection shows
+//! a loss, and it begins a new session. Not here: the engine's own count (`squall_raft::core::inflight`).
 
 use std::collections::VecDeque;
 
@@ -26,8 +26,10 @@ struct Pipeline {
     /// The leader's term, the follower's incarnation and the number of the replication session.
     session: (u64, u32, u32),
     streams: bool,
-    /// The last index of the latest append of the session, unless the answer to a heartbeat has lacked it.
-    not_lost: u64,
+    /// The last index of the latest append of the session.
+    sent: u64,
+    /// The latest term in which the leader has found that the follower lost acknowledged entries.
+    lost_in: Option<u64>,
     /// The latest term with an acknowledgement, the follower's last incarnation in it, and the highest index of that one.
     acknowledged: (u64, Incarnation, u64),
     /// The same term, and the highest index of any incarnation in it.
@@ -62,11 +64,11 @@ impl Pipelines {
         let (appends_max, bytes_max) = (self.appends_max, self.bytes_max);
         let pipeline = self.between(node, to)?;
         if pipeline.session != session {
-            (pipeline.session, pipeline.streams, pipeline.not_lost) = (session, false, 0);
+            (pipeline.session, pipeline.streams, pipeline.sent) = (session, false, 0);
             pipeline.under_way.clear();
         }
         let end = entries.last()?.id.index.0;
-        if prev.index.0 < std::mem::replace(&mut pipeline.not_lost, end) {
+        if prev.index.0 < std::mem::replace(&mut pipeline.sent, end) {
             let again = format!("sends the entries behind {prev} to node {to} again, and no answer has shown them as lost");
             return super::broken(Property::Bounded, node, &again);
         }
@@ -95,6 +97,18 @@ impl Pipelines {
             .map_or(0, |(_, index)| index)
     }
 
+    /// Notes that a leader has found acknowledged entries to be lost.
+    pub fn lost(&mut self, leader: u64, follower: u64) {
+        if let Some(pipeline) = self.between(leader, follower) {
+            pipeline.lost_in = Some(pipeline.session.0);
+        }
+    }
+
+    /// Returns whether the leader of a term has forgotten acknowledgements of a follower for that reason.
+    pub fn has_lost(&self, leader: u64, follower: u64, term: u64) -> bool {
+        self.of(leader, follower).is_some_and(|pipeline| pipeline.lost_in == Some(term))
+    }
+
     fn of(&self, leader: u64, follower: u64) -> Option<&Pipeline> {
         self.all.get(super::position(leader))?.get(super::position(follower))
     }
@@ -112,9 +126,6 @@ impl Pipelines {
         }
         if pipeline.session.0 != term {
             return;
-        }
-        if matches!(message.body, Body::HeartbeatAck { tail, .. } if tail.0 < pipeline.not_lost) {
-            pipeline.not_lost = 0;
         }
         while pipeline.under_way.pop_front_if(|(end, _)| *end <= matched.0).is_some() {}
         let answers = matches!(message.body, Body::Appended { .. }) && pipeline.session.2 == session;
@@ -154,12 +165,12 @@ mod tests {
     }
 
     #[test]
-    fn an_append_is_repeated_only_if_a_heartbeat_shows_it_as_lost() {
-        for (tail, may_repeat) in [(4, true), (5, false)] {
+    fn an_append_is_repeated_only_in_a_new_session() {
+        for (session, may_repeat) in [(2, true), (1, false)] {
             let mut pipelines = pipelines();
             assert!(pipelines.sent(1, &append(1, 5, 1)).is_none());
-            pipelines.took(1, 2, &message(1, Body::HeartbeatAck { tail: LogIndex(tail), matched: LogIndex(0) }));
-            assert_eq!(pipelines.sent(1, &append(1, 5, 1)).is_none(), may_repeat);
+            pipelines.took(1, 2, &message(1, Body::HeartbeatAck { tail: LogIndex(4), matched: LogIndex(0) }));
+            assert_eq!(pipelines.sent(1, &append(session, 5, 1)).is_none(), may_repeat);
         }
     }
 

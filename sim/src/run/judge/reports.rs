@@ -164,6 +164,14 @@ impl Judge {
                 self.marked(Mark::DamageMended);
                 self.happened(Event::Mended, node);
             }
+            Observation::FollowerLostEntries { follower, .. } => self.checked(|judge| {
+                judge.pipelines.lost(node, follower.0);
+                // The earlier process of a renewed member may have answered for its empty folder.
+                if !judge.disks.may_have_spoilt_data() && !judge.has_regrouped {
+                    let what = format!("reports that node {follower} has lost entries, and no disk has spoilt any data");
+                    judge.found(broken(Property::Recoverability, node, &what));
+                }
+            }),
             Observation::Busy => self.marked(Mark::Busy),
             Observation::QuorumLost { .. } => self.marked(Mark::LeaderLostQuorum),
             Observation::LeaderDiskStalled { .. } => self.marked(Mark::LeaderDiskStalled),
