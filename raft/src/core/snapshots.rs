@@ -113,6 +113,11 @@ impl Core {
         self.parts_ahead_bytes = bytes;
     }
 
+    /// Offers followers another snapshot than the newest one, which cannot be read. The log must hold its last entry.
+    pub(crate) const fn offer_snapshot(&mut self, last: LogId) {
+        self.snapshot = last;
+    }
+
     /// Notes a committed entry that cannot be applied, because its payload is damaged.
     #[cold]
     pub const fn lack(&mut self, id: LogId) {
@@ -284,11 +289,13 @@ impl Core {
         let Some(progress) = leader.progress_mut(answer.from.node) else { return };
         if damaged && progress.snapshot().is_none() {
             // The follower lacks a committed entry.
-            if newest.index >= last.index.max(LogIndex(1)) {
+            let covering = last.index.max(LogIndex(1));
+            if newest.index >= covering {
                 progress.begin_repair(newest);
                 self.replicate(out);
             } else {
-                out.push(Effect::SnapshotDamaged { last: newest });
+                // The newest snapshot stays on offer for others, because the state machine may refuse the next one.
+                out.push(Effect::SnapshotWanted { covering });
             }
             return;
         }

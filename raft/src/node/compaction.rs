@@ -26,6 +26,12 @@ impl<S: StateMachine> Node<S> {
     pub(super) fn on_news(&mut self, now: LocalTime, news: News<S>, out: &mut Effects<Self>) {
         match news {
             News::Input(input) => self.step(now, core::Input::Snapshot(input), out),
+            News::Unreadable(to, last) => {
+                if let NodePhase::Running(running) = &mut self.phase {
+                    running.offer_another(last);
+                }
+                self.step(now, core::Input::Snapshot(SnapshotInput::Read { to, part: None }), out);
+            }
             News::Dropped(last) => self.tell_of_no_snapshot(last, out),
             News::Restored(applier, header, asked) => self.take_over(now, Some(applier), &header, Some(asked), out),
             News::Taken(last) => {
@@ -112,6 +118,9 @@ impl<S: StateMachine> Node<S> {
         if running.core.log().is_damaged() || is_uncovered {
             running.snapshots.schedule.take_soon();
         }
+        if running.snapshots.len_of(header.last).is_none() {
+            running.offer_another(header.last);
+        }
         self.follow_up(now, out);
     }
 
@@ -177,6 +186,16 @@ impl<S: StateMachine> Node<S> {
 }
 
 impl<S: StateMachine> Running<S> {
+    /// Lets the core offer another snapshot to followers, if it offers an unreadable one and the log reaches another. A database
+    /// may have started without a snapshot of its state. A new one is due, but the state machine may refuse it again and again.
+    fn offer_another(&mut self, unreadable: LogId) {
+        let Self { core, snapshots, seat, .. } = self;
+        let helps = |last: &LogId| *last != unreadable && last.index <= seat.applied() && core.log().holds(*last);
+        if let Some(other) = snapshots.undamaged().find(helps).filter(|_| core.snapshot() == unreadable) {
+            core.offer_snapshot(other);
+        }
+    }
+
     /// Returns whether the newest snapshot is known to have the state.
     fn may_remove_snapshots(&self) -> bool {
         !self.core.lacks_state() && !self.snapshots.is_restoring()

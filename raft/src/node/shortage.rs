@@ -11,10 +11,11 @@ use crate::applier::StateMachine;
 use crate::store::wal::Wal;
 
 impl<S: StateMachine> Running<S> {
-    /// Plans the snapshot that frees the next segment, if the disk is short of room.
+    /// Plans the room for the next snapshot. If the disk is short of room, plans the snapshot that frees the next segment.
     #[inline]
     pub(super) fn plan_for_room(&mut self, store: &Wal) {
         let snapshots = &mut self.snapshots;
+        snapshots.follow_log(self.core.log(), store);
         if snapshots.room() == Room::Short && !snapshots.is_taking() && !snapshots.is_trying_room() {
             snapshots.schedule.free_a_segment(store);
         }

@@ -33,6 +33,7 @@ use crate::applier::snapshot::Saving;
 use crate::applier::{Applier, StateMachine};
 use crate::core::SnapshotInput;
 use crate::core::audit::ensure;
+use crate::log_view::LogView;
 use crate::message::{Envelope, SnapshotPart};
 use crate::process::{DiskError, DiskOp, DiskReply, Effect, Effects, FileName, OpId, RequestId};
 use crate::store::snapshot::{SnapshotHeader, file_name, parse_name, part_name, put_record};
@@ -83,6 +84,8 @@ pub(super) struct Snapshots<S> {
 pub(super) enum News<S> {
     /// For the core.
     Input(SnapshotInput),
+    /// A snapshot could not be read for a follower.
+    Unreadable(NodeId, LogId),
     /// A snapshot of this node is whole.
     Taken(LogId),
     /// A snapshot of the leader is whole, and this state came from it.
@@ -101,7 +104,8 @@ impl<S: StateMachine> Snapshots<S> {
         let unsynced = config.raft.limits.append_bytes_max.saturating_mul(PARTS_PER_SYNC.into());
         let begun = parts.pop().map(|(last, bytes)| (last, bytes.saturating_sub(unsynced)));
         let parts = parts.into_iter().map(|(last, _)| part_name(last));
-        let reserve = Reserve::new(&config.raft, !kept.is_empty());
+        let has_interval = config.raft.snapshots.entries > 0 || config.raft.snapshots.bytes > 0;
+        let reserve = Reserve::new(&config.raft, !kept.is_empty(), has_interval && config.machine.save(None).is_some());
         Self {
             schedule: Schedule::behind(config, applied),
             garbage: useless.into_iter().map(|(last, _)| file_name(last)).chain(parts).collect(),
@@ -153,6 +157,11 @@ impl<S: StateMachine> Snapshots<S> {
     /// The length of a whole snapshot.
     pub fn len_of(&self, last: LogId) -> Option<u64> {
         self.kept.iter().find(|(kept, _)| *kept == last).map(|(_, bytes)| *bytes)
+    }
+
+    /// The whole snapshots that are not known to be damaged, the newest first.
+    pub fn undamaged(&self) -> impl Iterator<Item = LogId> + '_ {
+        self.kept.iter().rev().map(|(last, _)| *last).filter(|last| !self.damaged.contains(last))
     }
 
     /// Returns whether a snapshot of the state at an index is due, and no other one is in its way.
@@ -280,6 +289,13 @@ impl<S: StateMachine> Snapshots<S> {
         arriving.take_answer().map(|offset| SnapshotInput::Written { asked: arriving.asked, last: *last, offset })
     }
 
+    /// Sets more room aside if the log has grown. A snapshot under way uses that room.
+    #[inline]
+    pub fn follow_log(&mut self, log: &LogView, store: &Wal) {
+        let newest = self.kept.last().map_or((LogIndex(0), 0), |(last, bytes)| (last.index, *bytes));
+        self.reserve.follow(newest, log, store.segments(), self.draft.is_none());
+    }
+
     /// The disk's room for the next snapshot.
     #[inline]
     pub const fn room(&self) -> Room {
@@ -361,7 +377,7 @@ impl<S: StateMachine> Snapshots<S> {
             return Some(DiskOp::Remove { file });
         }
         let Some(draft) = self.draft.as_mut() else {
-            return self.reserve.next(self.kept.last().map_or(0, |(_, bytes)| *bytes));
+            return self.reserve.next();
         };
         let file = draft.file();
         match &mut draft.step {
@@ -416,7 +432,7 @@ impl<S: StateMachine> Snapshots<S> {
             _ if self.len_of(last).is_none() && self.kept.last().is_some_and(|(newest, _)| *newest > last) => None,
             _ => {
                 self.schedule.take_soon(); // Another snapshot must take its place.
-                None
+                return Some(News::Unreadable(to, last));
             }
         };
         Some(News::Input(SnapshotInput::Read { to, part }))
@@ -495,8 +511,10 @@ impl<S: StateMachine> Snapshots<S> {
         // An earlier snapshot of the same state stays whole.
         let is_kept = self.len_of(draft.last).is_some();
         self.garbage.extend((!is_kept).then(|| file_name(draft.last)).into_iter().chain([draft.file()]));
-        if !self.kept.is_empty() {
-            self.reserve.want();
+        if self.kept.is_empty() {
+            self.reserve.want_again()
+        } else {
+            self.reserve.want()
         }
         News::Dropped(draft.last)
     }

@@ -2,7 +2,10 @@
 //!
 //! Not here: other snapshots (`snapshots.rs`).
 
+use bytes::Bytes;
+use squall_raft::applier::StateMachine;
 use squall_raft::applier::kv::Kv;
+use squall_raft::applier::snapshot::{Part, RestoreError};
 use squall_raft::config::Snapshots;
 use squall_raft::message::{Body, SnapshotPart};
 use squall_raft::node::request::{Refused, Reply, Request};
@@ -10,14 +13,14 @@ use squall_raft::observation::Observation;
 use squall_raft::process::DiskError;
 use squall_raft::store::names::reserve_name;
 use squall_raft::store::snapshot::file_name;
-use squall_raft::types::{LogId, LogIndex};
+use squall_raft::types::{LogId, LogIndex, SessionId};
 
 use crate::late_snapshots::{append, hear};
-use crate::member::Member;
+use crate::member::{Event, Member};
 use crate::snapshots::{is, leader, put, snapshots, value, write};
 
-/// Others take the rest of the disk. The member halts, and is started again each time, as service managers do. Without the room
-/// that it has set aside, it could not start.
+/// Others take the rest of the disk. The member may halt once, and is started again, as service managers do. Without the room
+/// that it has set aside, it could not go on.
 fn goes_on_with_a_full_disk(snapshots: Snapshots) {
     let mut member = Member::new(1, 1, Kv::default());
     member.config.raft.log.segment_bytes = 8 << 10;
@@ -44,7 +47,7 @@ fn goes_on_with_a_full_disk(snapshots: Snapshots) {
             written += 1;
         }
     }
-    assert!((1..9).contains(&starts), "{starts} starts");
+    assert!(starts <= 1 && member.room < usize::MAX, "{starts} starts");
     assert_eq!(value(&mut member), is("a value"));
 }
 
@@ -57,6 +60,72 @@ fn a_full_disk_needs_no_person() {
 #[test]
 fn a_full_disk_needs_no_person_though_the_next_snapshot_is_far_away() {
     goes_on_with_a_full_disk(Snapshots { entries: 10_000, trailing_entries: 0, ..Snapshots::default() });
+}
+
+/// A state that grows by a multiple of each command's length, unless the command is made of zeros.
+#[derive(Clone)]
+struct Growing {
+    factor: usize,
+    len: usize,
+}
+
+impl StateMachine for Growing {
+    fn apply(&mut self, command: &[u8]) -> Bytes {
+        self.len += self.factor * command.iter().filter(|byte| **byte != 0).count();
+        Bytes::new()
+    }
+
+    fn query(&self, _: &[u8]) -> Bytes {
+        Bytes::new()
+    }
+
+    fn digest(&self) -> u64 {
+        self.len as u64
+    }
+
+    fn save(&self, _: Option<&[u8]>) -> Option<Part> {
+        Some(Part { bytes: vec![1; self.len].into(), next: None })
+    }
+
+    fn restore(&mut self, part: &[u8]) -> Result<(), RestoreError> {
+        self.len += part.len();
+        Ok(())
+    }
+}
+
+/// The state grows during 100 commands. Then others take the rest of the disk, and 300 more commands follow.
+#[test]
+fn a_full_disk_needs_no_person_though_the_state_has_grown() {
+    for (factor, snapshot_at) in [(1, Some(10)), (1, Some(70)), (1, None), (4, Some(20))] {
+        let mut member = Member::new(1, 1, Growing { factor, len: 0 });
+        member.config.raft.log.segment_bytes = 8 << 10;
+        member.config.raft.snapshots.entries = 10_000;
+        member.files.clear();
+        member.restart();
+        member.lead();
+        member.answers(Request::Register);
+        let (mut starts, mut sequence) = (0, 1);
+        while sequence <= 400 {
+            let command = vec![u8::from(sequence <= 100); 1_000].into();
+            member.ask(7, Request::Command { session: SessionId(2), sequence, first_outstanding: sequence, command });
+            member.disk_works();
+            if member.events().iter().any(|event| matches!(event, Event::Replied(7, Reply::Applied { .. }))) {
+                if snapshot_at == Some(sequence) {
+                    member.answers(Request::Snapshot);
+                }
+                if sequence == 100 {
+                    member.room = member.used();
+                }
+                sequence += 1;
+                continue;
+            }
+            starts += 1;
+            assert!(member.halted.take().is_some() && starts <= 1, "factor {factor}, snapshot at {snapshot_at:?}");
+            member.restart();
+            member.lead();
+        }
+        assert_eq!(member.node.applier().expect("it runs").machine().len, factor * 100_000);
+    }
 }
 
 /// The crash came between the new snapshot and the removal. The disk may have no room for a third one.
@@ -98,7 +167,8 @@ fn room_is_set_aside_again_after_a_failed_snapshot() {
         for failing in 0..3 {
             member.fails_at = Some((failing, DiskError::Io));
             assert_eq!(member.answers(Request::Snapshot), Reply::Refused(Refused::NoSnapshot));
-            assert_eq!((snapshots(&member), reserved(&member)), before, "operation {failing}");
+            assert_eq!((&snapshots(&member), reserved(&member).is_some()), (&before.0, has_snapshot), "operation {failing}");
+            assert!(reserved(&member) >= before.1, "operation {failing}");
         }
         member.answers(Request::Snapshot);
     }
@@ -127,7 +197,8 @@ fn a_follower_that_catches_up_leaves_the_last_room_to_its_snapshot() {
     let (mut member, mut starts, mut index) = (follower(), 0, 1);
     while index < 200 && starts < 2 {
         flood(&mut member, index);
-        if member.halted.take().is_some() {
+        // It sees the shortage coming and need not halt, so it is restarted once.
+        if member.halted.take().is_some() || (starts, index) == (0, 101) {
             starts += 1;
             member.begin_restart();
             while member.node.core().is_none() {
@@ -160,6 +231,7 @@ fn after_a_shortage() -> Member<Kv> {
 fn snapshots_for_room_end_when_the_disk_has_room_again() {
     let mut member = after_a_shortage();
     (6..200).for_each(|index| flood(&mut member, index));
+    member.disk_works();
     assert!(!member.node.may_lack_room());
     let taken = member.observed.iter().filter(|seen| matches!(seen, Observation::SnapshotTaken { .. }));
     assert_eq!(taken.count(), 3, "on order, at the refusal, and for one segment");
@@ -172,5 +244,6 @@ fn half_a_snapshot_of_an_earlier_leader_stops_no_snapshot_for_room() {
     hear(&mut member, Body::Snapshot { part: Box::new(part) });
     member.disk_works();
     (6..200).for_each(|index| flood(&mut member, index));
+    member.disk_works();
     assert!(!member.node.may_lack_room());
 }

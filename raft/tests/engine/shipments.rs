@@ -2,12 +2,13 @@
 //!
 //! Not here: a node that takes or receives one (`snapshots.rs`).
 
-use squall_raft::applier::kv::Kv;
+use squall_raft::applier::kv::{Kv, Operation};
 use squall_raft::message::{Body, Envelope, Message};
-use squall_raft::node::request::{Reply, Request};
+use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::observation::{Observation, Refusal};
 use squall_raft::process::{DiskError, Input};
-use squall_raft::types::{LogId, LogIndex, NodeId, Term};
+use squall_raft::store::snapshot::file_name;
+use squall_raft::types::{LogId, LogIndex, NodeId, SessionId, Term};
 
 use crate::member::Member;
 
@@ -23,11 +24,17 @@ fn hear(member: &mut Member<Kv>, from: u64, body: Body) {
 /// The first leader of three. Node 2 has its first entry, and node 3 has not answered yet.
 fn leader_of_three() -> Member<Kv> {
     let mut member = Member::new(1, 3, Kv::default());
-    member.tick();
-    hear(&mut member, 2, Body::PreVote { proposed: Term(1), granted: true });
-    hear(&mut member, 2, Body::Vote { granted: true });
-    hear(&mut member, 2, Body::Appended { matched: LogIndex(1) });
+    elect(&mut member, Term(1));
     member
+}
+
+/// Lets node 2 elect the member, and acknowledge its whole log.
+fn elect(member: &mut Member<Kv>, term: Term) {
+    member.tick();
+    hear(member, 2, Body::PreVote { proposed: term, granted: true });
+    hear(member, 2, Body::Vote { granted: true });
+    let matched = member.node.core().expect("it runs").log().last().index;
+    hear(member, 2, Body::Appended { matched });
 }
 
 /// The same leader with a snapshot of that entry.
@@ -55,6 +62,73 @@ fn a_snapshot_that_cannot_be_read_for_a_follower_is_taken_again() {
     hear(&mut member, 2, LACKS_FIRST);
     let taken = member.observed.iter().filter(|seen| matches!(seen, Observation::SnapshotTaken { .. }));
     assert_eq!((member.fails_at, taken.count()), (None, 2));
+}
+
+/// Returns the snapshots of which node 3 is sent parts, once it turns out to have an empty log.
+fn sent_to_empty_follower(member: &mut Member<Kv>) -> Vec<LogId> {
+    for _ in 0..5 {
+        let asked = member.sent.iter().rev().filter(|sent| sent.envelope.to.node == NodeId(3)).find_map(|sent| match sent.body {
+            Body::Append { prev, .. } => Some(prev.index),
+            _ => None,
+        });
+        hear(member, 3, Body::Rejected { prev: asked.expect("it was asked"), hint: LogId::default() });
+        member.tick();
+        hear(member, 2, Body::HeartbeatAck { tail: LogIndex(0), matched: LogIndex(0) });
+    }
+    let part = |sent: &Message| if let Body::Snapshot { part } = &sent.body { Some(part.last) } else { None };
+    member.sent.iter().filter_map(part).collect()
+}
+
+/// A leader with a snapshot of its first entry. Its state machine refuses the state after two more commands.
+fn leader_that_refuses(machine: Kv) -> Member<Kv> {
+    let mut member = Member::new(1, 3, machine.refusing_snapshots(999_999));
+    elect(&mut member, Term(1));
+    assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(1) });
+    member.ask(1, Request::Register);
+    reach_refused_state(&mut member);
+    member
+}
+
+/// Commits two commands behind the session's entry. The state machine gives up a state of two parts.
+fn reach_refused_state(member: &mut Member<Kv>) {
+    for (sequence, key) in [(1, "a"), (2, "b")] {
+        let command = Operation::Put { key: key.into(), value: key.into() }.encode();
+        member.ask(1, Request::Command { session: SessionId(2), sequence, first_outstanding: 1, command });
+    }
+    hear(member, 2, Body::Appended { matched: LogIndex(4) });
+    assert_eq!(member.answers(Request::Snapshot), Reply::Refused(Refused::NoSnapshot));
+}
+
+#[test]
+fn a_database_that_refuses_its_present_state_sends_the_snapshot_that_it_has() {
+    let mut member = leader_that_refuses(Kv::database());
+    member.config.machine = member.node.applier().expect("it runs").machine().after_crash().expect("it is a database");
+    member.restart();
+    assert_eq!(member.node.applied(), LogIndex(4));
+    elect(&mut member, Term(2));
+    assert_eq!(sent_to_empty_follower(&mut member), [LogId::new(1, 1)]);
+}
+
+#[test]
+fn an_older_snapshot_takes_the_place_of_an_unreadable_one_if_the_next_one_is_refused() {
+    let mut member = Member::new(1, 3, Kv::default().refusing_snapshots(999_999));
+    (member.config.raft.snapshots.retained, member.config.raft.snapshots.trailing_entries) = (2, 1);
+    member.restart();
+    elect(&mut member, Term(1));
+    member.answers(Request::Snapshot);
+    member.ask(1, Request::Register);
+    hear(&mut member, 2, Body::Appended { matched: LogIndex(2) });
+    assert_eq!(member.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(2) });
+    reach_refused_state(&mut member);
+    member.files.get_mut(&file_name(LogId::new(1, 2))).expect("it was taken").clear();
+    assert_eq!(sent_to_empty_follower(&mut member), [LogId::new(1, 1)]);
+}
+
+#[test]
+fn a_snapshot_that_is_too_old_for_one_follower_is_still_sent_to_another() {
+    let mut member = leader_that_refuses(Kv::default());
+    hear(&mut member, 2, Body::SnapshotAck { last: LogId::new(0, 3), offset: 0, damaged: true });
+    assert_eq!(sent_to_empty_follower(&mut member), [LogId::new(1, 1)]);
 }
 
 /// The follower has all entries, so its answers to heartbeats would end the transfer.

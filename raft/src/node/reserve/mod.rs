@@ -4,14 +4,19 @@
 //! file is named like an unfinished segment, and each start removes such files before it writes anything. A new snapshot takes
 //! the file's place, too.
 //!
-//! The file is made a segment longer than it stays. If the disk refuses that, it will soon be full: the node takes a snapshot at
-//! once, and keeps no more of its log than it must.
+//! The file grows with the log, because the state may do so, too (`forecast`). Each time, it is made a segment longer than it stays.
+//! If the disk refuses that, it will soon be full: the node takes a snapshot at once, and keeps no more of its log than it must.
 //!
 //! Not here: the snapshots ([`super::snapshots`]), and how a node goes on without room ([`super::shortage`]).
 
+mod forecast;
+
+use self::forecast::Forecast;
 use crate::config::Config;
+use crate::log_view::LogView;
 use crate::process::{DiskError, DiskOp, FileName};
 use crate::store::names::reserve_name;
+use crate::types::LogIndex;
 
 /// The file that sets room aside.
 #[derive(Clone, Debug)]
@@ -23,6 +28,13 @@ pub(super) struct Reserve {
     exists: bool,
     is_under_way: bool,
     room: Room,
+    /// True if the node has a snapshot, or will take one by itself.
+    takes_snapshots: bool,
+    forecast: Forecast,
+    /// The length of the longest snapshot for which the file was last made; 0 before the first attempt.
+    snapshot_bytes: u64,
+    /// The number of the log's segments.
+    segments: usize,
 }
 
 /// The outcome of the last attempt to make the file.
@@ -30,7 +42,7 @@ pub(super) struct Reserve {
 pub(super) enum Room {
     /// The disk has not refused it for lack of room.
     Enough,
-    /// The node has just started, perhaps because its disk is full.
+    /// An attempt has not ended. The node may have just started because its disk is full.
     Unknown,
     Short,
 }
@@ -43,12 +55,53 @@ enum Step {
 }
 
 impl Reserve {
-    /// A node sets room aside from its first snapshot on.
-    pub const fn new(config: &Config, has_snapshot: bool) -> Self {
+    /// A node sets room aside from its first snapshot on. If it `will_take` one by itself, it begins as soon as its log has grown
+    /// a little.
+    pub const fn new(config: &Config, has_snapshot: bool, will_take: bool) -> Self {
         let segment_bytes = if config.log.preallocate { config.log.segment_bytes } else { 0 };
         let (step, room) =
             if has_snapshot && segment_bytes > 0 { (Some(Step::Create), Room::Unknown) } else { (None, Room::Enough) };
-        Self { segment_bytes, step, exists: false, is_under_way: false, room }
+        Self {
+            segment_bytes,
+            step,
+            exists: false,
+            is_under_way: false,
+            room,
+            takes_snapshots: has_snapshot || will_take,
+            forecast: Forecast::NONE,
+            snapshot_bytes: 0,
+            segments: 0,
+        }
+    }
+
+    /// Follows the newest snapshot and the log. If it `may_grow`, the file does so before the next snapshot could be too long.
+    /// It also does so with each new segment, to find out whether the disk has room for one more.
+    #[inline]
+    pub fn follow(&mut self, snapshot: (LogIndex, u64), log: &LogView, segments: usize, may_grow: bool) {
+        self.takes_snapshots |= snapshot.1 > 0;
+        if !self.takes_snapshots || self.segment_bytes == 0 {
+            return;
+        }
+        self.forecast.follow(snapshot, log);
+        let expected = self.forecast.bytes();
+        let is_tight = expected.saturating_add(expected / 8) > self.snapshot_bytes.max(self.least_bytes());
+        let has_rotated = std::mem::replace(&mut self.segments, segments) < segments && self.exists;
+        if (is_tight || has_rotated) && may_grow && self.step.is_none() && self.room != Room::Short {
+            self.room = Room::Unknown;
+            self.step = Some(if self.exists { Step::Allocate } else { Step::Create });
+        }
+    }
+
+    /// The least amount by which the file grows, so that it does so seldom.
+    const fn least_bytes(&self) -> u64 {
+        self.segment_bytes / 16
+    }
+
+    /// Lets the file be made again after a snapshot that has failed, if there was one before.
+    pub const fn want_again(&mut self) {
+        if self.snapshot_bytes > 0 || !matches!(self.room, Room::Enough) {
+            self.want();
+        }
     }
 
     /// Lets the file be made, unless it is there.
@@ -75,11 +128,15 @@ impl Reserve {
         self.room
     }
 
-    /// The next operation. The file has room for a snapshot somewhat longer than `snapshot_bytes`, and for a segment.
-    pub fn next(&mut self, snapshot_bytes: u64) -> Option<DiskOp> {
-        let file = reserve_name();
-        let len = (snapshot_bytes + snapshot_bytes / 4).saturating_add(self.segment_bytes);
-        let op = match self.step? {
+    /// The next operation. The file has room for a snapshot somewhat longer than expected, and for a segment.
+    pub fn next(&mut self) -> Option<DiskOp> {
+        let (step, file) = (self.step?, reserve_name());
+        if !matches!(step, Step::Shorten) {
+            let expected = self.forecast.bytes();
+            self.snapshot_bytes = expected.saturating_add(expected / 4).saturating_add(self.least_bytes());
+        }
+        let len = self.snapshot_bytes.saturating_add(self.segment_bytes);
+        let op = match step {
             Step::Create => DiskOp::Create { file },
             Step::Allocate => DiskOp::Allocate { file, len: len.saturating_add(self.segment_bytes) },
             Step::Shorten => DiskOp::Truncate { file, len },
