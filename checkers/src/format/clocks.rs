@@ -21,10 +21,16 @@ pub(super) struct Clocks {
 
 impl Clocks {
     /// Checks the time of the next event. `process` is `None` if the event belongs to no numbered process.
-    pub fn check(&mut self, process: Option<u64>, time: i128, order: Order) -> Result<(), Wrong> {
+    pub fn check(
+        &mut self,
+        process: Option<u64>,
+        time: i128,
+        order: Order,
+        describe: impl Fn(i128) -> String,
+    ) -> Result<(), Wrong> {
         let last = process.and_then(|process| self.by_process.insert(process, time));
         if let Some(last) = last.filter(|last| time < *last) {
-            return Err(Wrong::new(time.to_string(), format!("{last}, when this process was last seen, or later")));
+            return Err(Wrong::new(describe(time), format!("{}, when this process was last seen, or later", describe(last))));
         }
         let is_swapped = |latest: &i128| order == Order::OfLines && time.saturating_add(SWAPPED_MAX_NS) < *latest;
         if let Some(latest) = self.latest.filter(is_swapped) {

@@ -1,6 +1,7 @@
 //! Detects the format of a text.
 
 use super::jepsen_log;
+use super::text::is_comment;
 use std::fmt;
 
 /// The file format of a history.
@@ -57,7 +58,7 @@ impl Format {
         }
         let is_edn = match within {
             Some(inside) => inside.is_empty() || inside.starts_with(['{', '#', ']', ')']),
-            None => text.starts_with("#jepsen") || text.starts_with("#knossos"),
+            None => text.starts_with('#'),
         };
         if is_edn {
             return Some(Self::Edn);
@@ -66,15 +67,24 @@ impl Format {
     }
 }
 
-/// Skips white space and EDN comments at the beginning of a text.
+/// Skips white space and comments at the beginning of a text.
 fn significant(mut text: &str) -> &str {
     loop {
         text = text.trim_start();
-        match text.strip_prefix(';') {
-            Some(comment) => text = comment.find('\n').map_or("", |end| &comment[end..]),
-            None => return text,
+        if !is_comment(text) || is_record(text) {
+            return text;
         }
+        text = text.find('\n').map_or("", |end| &text[end..]);
     }
+}
+
+/// Returns whether a text begins with a tagged map of EDN, such as `#jepsen.history.Op{:process 0}`.
+pub(super) fn is_record(text: &str) -> bool {
+    let Some(tagged) = text.strip_prefix('#').filter(|tagged| tagged.starts_with(char::is_alphabetic)) else { return false };
+    let rest = tagged.trim_start_matches(|c: char| !c.is_whitespace() && c != '{');
+    let has_namespace = tagged[..tagged.len() - rest.len()].contains(['.', '/']);
+    let is_on_the_line = rest.trim_start_matches([' ', '\t']).starts_with('{');
+    is_on_the_line || has_namespace && rest.trim_start().strip_prefix('{').is_some_and(|map| !map.trim_start().starts_with('"'))
 }
 
 impl fmt::Display for Format {

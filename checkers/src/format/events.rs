@@ -7,6 +7,7 @@
 use super::annotations::Annotations;
 use super::error::{Misplaced, Place, Wrong};
 use super::operations::{Beside, Operations};
+use super::pairs::{Invocations, Pairs};
 use super::spelling::{Asked, Named, Shape, named};
 use super::value::Value;
 use super::{FailedCas, Format, ReadOptions};
@@ -65,6 +66,7 @@ const NAMED_FROM: u64 = 1 << 32;
 pub(super) struct Events<'m> {
     operations: &'m mut dyn Operations,
     failed_cas: FailedCas,
+    pairs: Pairs<'m>,
     /// The approximate number of operations.
     expected: usize,
     lines: Vec<usize>,
@@ -74,6 +76,8 @@ pub(super) struct Events<'m> {
     annotations: Annotations,
     /// The number of lines that are not operations of clients.
     pub skipped: usize,
+    /// The skipped lines that look like an operation, or like a part of one.
+    pub suspect_lines: Vec<usize>,
     /// True if an empty string is a value like any other.
     pub empty_is_present: bool,
 }
@@ -144,11 +148,12 @@ impl Events<'_> {
         Ok(())
     }
 
-    fn opened(&self, event: &Event<'_>) -> Result<(Open, Asked), Wrong> {
+    fn opened(&mut self, event: &Event<'_>) -> Result<(Open, Asked), Wrong> {
         let named = named(self.operations.names(), event.f)?;
-        let (tuple, value) = match (event.key, event.value) {
-            (None, Value::List(pair)) if is_tuple(named.shape, pair) => (Some(pair[0].clone()), pair[1].clone()),
-            (_, value) => (None, value.clone()),
+        let pair = if event.key.is_none() { self.pairs.split(self.operations.names(), named.shape, event.value) } else { None };
+        let (tuple, value) = match pair {
+            Some([key, value]) => (Some(key.clone()), value.clone()),
+            None => (None, event.value.clone()),
         };
         let key = tuple.as_ref().or(event.key).map(key_bytes).transpose()?;
         let invoked_on = key.clone();
@@ -188,7 +193,7 @@ impl Events<'_> {
     /// Stores the answer of an operation that returned `:ok`.
     fn answer(&mut self, open: &Open, event: &Event<'_>, now: u64) -> Result<(), Wrong> {
         let value = open.without_key(event)?;
-        let is_repeated = *value == Value::Null || *value == open.value;
+        let is_repeated = *value == Value::Null || value.is_same(&open.value);
         match open.named.shape {
             Shape::Read | Shape::ReadAll => {
                 let value = self.value(value);
@@ -229,14 +234,14 @@ impl Open {
         match (&self.tuple, event.value) {
             (None, value) => Ok(value),
             (Some(_), Value::Null) => Ok(&Value::Null),
-            (Some(key), Value::List(pair)) if pair.len() == 2 && pair[0] == *key => Ok(&pair[1]),
+            (Some(key), Value::List(pair)) if pair.len() == 2 && pair[0].is_same(key) => Ok(&pair[1]),
             (Some(key), value) => Err(Wrong::value(value, format!("`[{} value]`, as it was invoked", key.describe()))),
         }
     }
 
     /// Returns whether the return of a compare-and-set repeats its arguments and has no error.
     fn is_repeated_cas(&self, event: &Event<'_>) -> bool {
-        let repeats = || self.without_key(event).is_ok_and(|value| *value == self.value);
+        let repeats = || self.without_key(event).is_ok_and(|value| value.is_same(&self.value));
         self.named.shape == Shape::Cas && !event.has_error && repeats()
     }
 }
@@ -253,10 +258,17 @@ pub(super) struct Runs<'m> {
 
 impl<'m> Runs<'m> {
     /// `expected` is the approximate number of operations.
-    pub fn new(operations: &'m mut dyn Operations, format: Format, options: &ReadOptions, expected: usize) -> Self {
+    pub fn new(
+        operations: &'m mut dyn Operations,
+        format: Format,
+        options: &ReadOptions,
+        expected: usize,
+        invocations: Invocations<'m>,
+    ) -> Self {
         let events = Events {
             operations,
             failed_cas: options.failed_cas,
+            pairs: Pairs::new(invocations),
             expected,
             lines: Vec::new(),
             open: BTreeMap::new(),
@@ -264,6 +276,7 @@ impl<'m> Runs<'m> {
             now: 0,
             annotations: Annotations::default(),
             skipped: 0,
+            suspect_lines: Vec::new(),
             empty_is_present: false,
         };
         Self { format, options: options.clone(), events, has_ended: false }
@@ -283,7 +296,11 @@ impl<'m> Runs<'m> {
 
     /// Ends the last run. Operations that are still open have an unknown outcome.
     pub fn finish(mut self) -> Result<(), Misplaced> {
-        if self.has_ended && self.events.lines.is_empty() { Ok(()) } else { self.end() }
+        if !self.has_ended || !self.events.lines.is_empty() {
+            return self.end();
+        }
+        self.events.operations.skip_behind(self.events.skipped, &self.events.suspect_lines);
+        Ok(())
     }
 
     fn end(&mut self) -> Result<(), Misplaced> {
@@ -294,20 +311,9 @@ impl<'m> Runs<'m> {
             witness: vec![None; lines.len()],
             lines,
             skipped: std::mem::take(&mut self.events.skipped),
+            suspect_lines: std::mem::take(&mut self.events.suspect_lines),
             annotations: std::mem::take(&mut self.events.annotations).into_all(),
         })
-    }
-}
-
-/// Returns whether a vector is a key and a value. Jepsen writes operations on independent keys in this way.
-fn is_tuple(shape: Shape, pair: &[Value]) -> bool {
-    let [_, value] = pair else { return false };
-    match shape {
-        // The values of these operations are never vectors.
-        Shape::Read | Shape::Write => true,
-        // Some recorders fill in the list at the invocation already.
-        Shape::ReadAll => matches!(value, Value::Null | Value::List(_)),
-        Shape::Cas => matches!(value, Value::List(_)),
     }
 }
 
@@ -315,7 +321,7 @@ fn is_tuple(shape: Shape, pair: &[Value]) -> bool {
 pub(super) fn key_bytes(key: &Value) -> Result<Bytes, Wrong> {
     match key {
         Value::Keyword(name) => Ok(Bytes::copy_from_slice(name.as_bytes())),
-        key => key.bytes().ok_or_else(|| Wrong::value(key, "a key, which is a string or a whole number")),
+        key => key.identity().ok_or_else(|| Wrong::value(key, "a key")),
     }
 }
 

@@ -6,7 +6,7 @@
 //! | `type` | `invoke`, then `ok`, `fail` (it had no effect) or `info` (its outcome is unknown) |
 //! | `f` | the operation, see [`super::spelling`] |
 //! | `value` | the argument, `[expected new]` of a compare-and-set; in a read's return the value read, null if there is none |
-//! | `key` | the key; without it, a value of the form `[key value]` is taken for an operation on that key |
+//! | `key` | the key; without it, a value of the form `[key value]` may be an operation on that key, see [`super::pairs`] |
 //! | `time` | if it is a whole number, nanoseconds, see [`super::clocks`] |
 //! | `index` | if given and not negative, it must rise, unless times give the order; if it begins again at 0, another run begins, on an empty system |
 //!
@@ -15,16 +15,20 @@
 
 use std::collections::BTreeSet;
 
-use super::Order;
 use super::clocks::Clocks;
 use super::error::{Misplaced, Place, Wrong};
 use super::events::{self, Event, Returned, Runs};
+use super::operations::Operations;
+use super::times::{self, Times};
 use super::value::Value;
+use super::{Format, Order, ReadOptions};
 
 /// Reads the maps of a file, one after the other.
 pub(super) struct Maps<'m> {
     pub runs: Runs<'m>,
     clocks: Clocks,
+    /// The times, if they give the order.
+    times: Option<Times>,
     index: Option<i128>,
     /// The processes whose events had an index, if times give the order.
     processes: BTreeSet<String>,
@@ -42,15 +46,24 @@ enum Who<'a> {
 }
 
 impl<'m> Maps<'m> {
-    pub fn new(runs: Runs<'m>, sigil: &'static str) -> Self {
+    /// `expected` is the approximate number of operations. `all` lists the maps of the file, for decisions that need a look ahead.
+    pub fn new<I: Iterator<Item = Value> + 'm>(
+        operations: &'m mut dyn Operations,
+        format: Format,
+        options: &ReadOptions,
+        expected: usize,
+        all: impl Fn() -> I,
+    ) -> Self {
+        let times = || Times::of(|| all().filter_map(|map| map.get("time").cloned()));
         Self {
-            runs,
+            runs: Runs::new(operations, format, options, expected, Box::new(all().filter_map(|map| invocation(&map)))),
+            times: (options.order == Order::OfTimes).then(times),
             clocks: Clocks::default(),
             index: None,
             processes: BTreeSet::new(),
             share_indexes: false,
             has_timed_out: false,
-            sigil,
+            sigil: if format == Format::Edn { ":" } else { "" },
         }
     }
 
@@ -133,23 +146,31 @@ impl<'m> Maps<'m> {
 
     /// Checks the time, and returns it if times give the order.
     fn time(&mut self, map: &Value, who: &Who<'_>) -> Result<Option<u64>, Wrong> {
-        let order = self.runs.options.order;
-        // Dates and fractions cannot be compared. Only the order of times needs that.
-        let is_uncertain = matches!(map.get("time"), Some(Value::Text(_) | Value::Other(_))) && order == Order::OfLines;
-        let time = if is_uncertain { None } else { self.number(map, "time")? };
+        let (sigil, order) = (self.sigil, self.runs.options.order);
+        let given = map.get("time").filter(|time| **time != Value::Null);
+        let of_order = match &self.times {
+            None => None,
+            Some(times) => Some(given.and_then(|time| times.number(time)).ok_or_else(|| {
+                let found =
+                    given.map_or_else(|| format!("no `{sigil}time`"), |time| format!("`{sigil}time` {}", time.describe()));
+                Wrong::new(found, format!("a time in every map, since the order is to be read from it: {}", times::EXPECTED))
+            })?),
+        };
+        let time = match (of_order, given) {
+            (Some(time), _) => Some(time.into()),
+            // The unit of a fraction is unknown, and the order of the lines needs no times.
+            (None, Some(Value::Text(_) | Value::Other(_))) => None,
+            (None, _) => self.number(map, "time")?,
+        };
         if let Some(time) = time {
             let process = if let Who::Process(process) = who { Some(*process) } else { None };
-            self.clocks.check(process, time, order).map_err(|wrong| self.in_words_of("time", wrong))?;
+            let describe = |time: i128| match (&self.times, u64::try_from(time)) {
+                (Some(times), Ok(number)) => times.describe(number),
+                _ => time.to_string(),
+            };
+            self.clocks.check(process, time, order, describe).map_err(|wrong| self.in_words_of("time", wrong))?;
         }
-        match (order, time.map(u64::try_from)) {
-            (Order::OfLines, _) => Ok(None),
-            (Order::OfTimes, Some(Ok(time))) => Ok(Some(time)),
-            (Order::OfTimes, _) => {
-                let found =
-                    time.map_or_else(|| format!("no `{}time`", self.sigil), |time| format!("`{}time` {time}", self.sigil));
-                Err(Wrong::new(found, "a time of 64 bits, not negative, in every map, since the order is to be read from it"))
-            }
-        }
+        Ok(of_order)
     }
 
     /// Returns whether the index starts again. Operations without a number have -1.
@@ -192,4 +213,13 @@ impl<'m> Maps<'m> {
     fn in_words_of(&self, name: &str, Wrong { found, expected }: Wrong) -> Wrong {
         Wrong::new(format!("`{}{name}` {found}", self.sigil), expected)
     }
+}
+
+/// Returns the name and the value of an invocation that has no field for its key.
+fn invocation(map: &Value) -> Option<(Value, Value)> {
+    let is_invocation = events::kind(map.get("type")?.name()?)?.is_none();
+    if !is_invocation || map.get("key").is_some_and(|key| *key != Value::Null) {
+        return None;
+    }
+    Some((map.get("f")?.clone(), map.get("value").cloned().unwrap_or_default()))
 }

@@ -6,8 +6,8 @@
 //! - **EDN**, as Jepsen's `history.edn`: one map per invocation and return ([`edn`]);
 //! - **Jepsen's log** and its `history.txt`: one line per invocation and return ([`jepsen_log`]).
 //!
-//! [`spelling`] lists the names of each model's operations in all formats. The guide in `README.md` beside this file has
-//! an example of each.
+//! Each may be compressed with gzip. [`spelling`] lists the names of each model's operations in all formats. The guide in
+//! `README.md` beside this file has an example of each.
 //!
 //! Errors name the file, line and column, what was found and what was expected. These are refused: files that are empty,
 //! cut off, too large for the memory or not text, lines that are not operations, operations of another model, values of
@@ -27,12 +27,17 @@ pub mod jepsen_log;
 pub mod jsonl;
 mod maps;
 mod names;
+mod number;
 mod operations;
 mod options;
+mod other_start;
+mod packed;
+mod pairs;
 mod recording;
 mod room;
 pub mod spelling;
 mod text;
+mod times;
 mod untyped;
 mod value;
 
@@ -43,15 +48,18 @@ pub use detect::Format;
 pub use error::{FormatError, Place, Wrong};
 pub use names::{MODELS, ModelVisitor, TRANSACTIONAL, UnknownModel, with_model};
 pub use options::{FailedCas, Order, ReadOptions};
+pub use other_start::OtherStart;
 pub use recording::{Recorded, RecordedOf, Recording, RecordingOf};
 pub use untyped::{ReadError, UntypedRun, read_untyped};
 pub use value::Value;
 
 use crate::history::Operation;
 use error::Misplaced;
-use events::Runs;
 use operations::{Operations, OperationsOf};
 use spelling::Spelling;
+
+/// The part of a compressed file in which its meta line is looked for.
+const META_BYTES_MAX: u64 = 1 << 20;
 
 /// Reads a history. `file` is the name for messages. The format is guessed if it is not given.
 ///
@@ -131,7 +139,8 @@ pub fn read_all<M: Spelling>(
 }
 
 fn runs(operations: &mut dyn Operations, each_bytes: usize, bytes: &[u8], options: &ReadOptions) -> Result<(), Misplaced> {
-    let text = &*text::decode(bytes)?;
+    let bytes = packed::unpack(bytes, options.memory_bytes)?;
+    let text = &*text::decode(&bytes)?;
     if text.trim().is_empty() {
         let found = if text.is_empty() { "an empty file" } else { "nothing but white space" };
         return Err(Wrong::new(found, "a history").at(Place::line(1)));
@@ -143,8 +152,8 @@ fn runs(operations: &mut dyn Operations, each_bytes: usize, bytes: &[u8], option
     let expected = room::operations(text, format, each_bytes, options)?;
     let read = match format {
         Format::Jsonl => jsonl::read(operations, text, options, expected),
-        Format::Edn => edn::read(Runs::new(operations, format, options, expected), text),
-        Format::JepsenLog => jepsen_log::read(Runs::new(operations, format, options, expected), text),
+        Format::Edn => edn::read(operations, text, options, expected),
+        Format::JepsenLog => jepsen_log::read(operations, text, options, expected),
     };
     read.map_err(|mut misplaced| {
         if let Some(other) = guessed.filter(|guessed| *guessed != format) {
@@ -156,5 +165,8 @@ fn runs(operations: &mut dyn Operations, each_bytes: usize, bytes: &[u8], option
 
 /// Returns the name of the model in the file, if there is one.
 pub fn model_named(bytes: &[u8]) -> Option<String> {
-    jsonl::model(&text::decode(bytes).ok()?)
+    let bytes = packed::beginning(bytes, META_BYTES_MAX).ok()?;
+    // The beginning may end inside of a character.
+    let text = (0..4).find_map(|cut| text::decode(&bytes[..bytes.len().saturating_sub(cut)]).ok())?;
+    jsonl::model(&text)
 }

@@ -15,6 +15,7 @@ pub(super) struct Beside {
     pub witness: Vec<Option<u64>>,
     pub lines: Vec<usize>,
     pub skipped: usize,
+    pub suspect_lines: Vec<usize>,
     pub annotations: Vec<Annotation>,
 }
 
@@ -43,6 +44,9 @@ pub(super) trait Operations {
 
     /// Ends the run.
     fn end_run(&mut self, beside: Beside) -> Result<(), Misplaced>;
+
+    /// Adds the lines that were skipped behind the last run to that run.
+    fn skip_behind(&mut self, skipped: usize, suspect_lines: &[usize]);
 
     /// Returns an operation of the last run that ended, with its line; `None` after the last operation.
     fn ended(&self, place: usize) -> Option<(Operation<(), ()>, usize)>;
@@ -98,10 +102,17 @@ impl<M: Spelling> Operations for OperationsOf<'_, M> {
     }
 
     fn end_run(&mut self, beside: Beside) -> Result<(), Misplaced> {
-        let Beside { format, witness, lines, skipped, annotations } = beside;
+        let Beside { format, witness, lines, skipped, suspect_lines, annotations } = beside;
         let recorded = Recorded::new(std::mem::take(&mut self.operations), witness, lines, skipped)?;
-        self.runs.push(Recording { format, recorded, annotations });
+        self.runs.push(Recording { format, recorded, annotations, suspect_lines });
         Ok(())
+    }
+
+    fn skip_behind(&mut self, skipped: usize, suspect_lines: &[usize]) {
+        if let Some(last) = self.runs.last_mut() {
+            last.recorded.skipped += skipped;
+            last.suspect_lines.extend(suspect_lines);
+        }
     }
 
     fn ended(&self, place: usize) -> Option<(Operation<(), ()>, usize)> {

@@ -30,6 +30,8 @@ pub struct Recording<I, O> {
     pub recorded: Recorded<I, O>,
     /// The events beside the operations, in the order of the file.
     pub annotations: Vec<Annotation>,
+    /// The skipped lines that look like an operation, or like a part of one. The history may lack something.
+    pub suspect_lines: Vec<usize>,
 }
 
 /// One run of a model's objects, as a file has it.

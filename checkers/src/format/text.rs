@@ -1,14 +1,40 @@
 //! From bytes to text: UTF-8, or UTF-16 as Windows tools write it, each with or without a byte-order mark.
+//!
+//! The colours of a log that was copied from a terminal are removed.
 
 use super::error::{Misplaced, Place, Wrong};
 use std::borrow::Cow;
+
+/// The first character of a terminal's control sequence.
+const ESCAPE: char = '\u{1b}';
 
 /// Decodes a text. An error names the first invalid place.
 pub(super) fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Misplaced> {
     let text = characters(bytes)?;
     // Some old tools end lines with a carriage return alone.
     let is_old = !text.contains('\n') && text.contains('\r');
-    Ok(if is_old { Cow::Owned(text.replace('\r', "\n")) } else { text })
+    let text = if is_old { Cow::Owned(text.replace('\r', "\n")) } else { text };
+    Ok(if text.contains(ESCAPE) { Cow::Owned(without_colours(&text)) } else { text })
+}
+
+/// Returns whether a line is a comment, as scripts and people add them.
+pub(super) fn is_comment(line: &str) -> bool {
+    let line = line.trim_start();
+    line.starts_with(['#', ';']) || line.starts_with("//")
+}
+
+/// Removes the sequences that set a terminal's colours, clear its line or choose its character set.
+fn without_colours(text: &str) -> String {
+    let mut parts = text.split(ESCAPE);
+    let mut plain = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let parameters = part.strip_prefix(['[', '(']).map(|rest| rest.trim_start_matches(|c| ('0'..='?').contains(&c)));
+        match parameters.and_then(|rest| rest.strip_prefix(|c: char| c.is_ascii_alphabetic())) {
+            Some(rest) => plain.push_str(rest),
+            None => plain.extend([ESCAPE].into_iter().chain(part.chars())),
+        }
+    }
+    plain
 }
 
 fn characters(bytes: &[u8]) -> Result<Cow<'_, str>, Misplaced> {

@@ -4,6 +4,7 @@
 //! none of the models' types.
 //! Not here: the models by name ([`with_model`]), reading ([`read_all`]).
 
+use super::other_start::{self, OtherStart};
 use super::spelling::Spelling;
 use super::{Annotation, Format, FormatError, ModelVisitor, ReadOptions, RecordingOf, UnknownModel, read_all, with_model};
 use crate::history::Operation;
@@ -22,6 +23,11 @@ pub trait UntypedRun {
 
     /// The number of lines that are not operations of clients.
     fn skipped(&self) -> usize;
+
+    /// The skipped lines that look like an operation, or like a part of one.
+    fn suspect_lines(&self) -> &[usize] {
+        &[]
+    }
 
     /// For each operation the line of its invocation.
     fn lines(&self) -> &[usize];
@@ -46,6 +52,11 @@ pub trait UntypedRun {
 
     /// See [`linearizability::explain`]. The explanation is also returned as text, with the lines of the operations.
     fn explain(&self, illegal: &Illegal<usize>, limits: Limits<'_>) -> (Explanation<usize>, String);
+
+    /// Looks for an initial state with which this illegal history is legal. It tries the states that the answers suggest.
+    fn other_start(&self, _illegal: &Illegal<usize>, _limits: Limits<'_>) -> Option<OtherStart> {
+        None
+    }
 }
 
 /// The reason why a file could not be read as a history of the named model.
@@ -88,10 +99,12 @@ pub fn read_untyped(
     options: &ReadOptions,
     take: &mut dyn FnMut(&[&dyn UntypedRun]),
 ) -> Result<(), ReadError> {
-    Ok(with_model(model, initial, UntypedReader { file, bytes, options, take })??)
+    Ok(with_model(model, initial, UntypedReader { name: model, file, bytes, options, take })??)
 }
 
 struct UntypedReader<'a> {
+    /// The name of the model.
+    name: &'a str,
     file: &'a str,
     bytes: Vec<u8>,
     options: &'a ReadOptions,
@@ -105,20 +118,21 @@ impl ModelVisitor for UntypedReader<'_> {
         let recordings = read_all(model, self.file, &self.bytes, self.options)?;
         // The search may need the memory.
         drop(self.bytes);
-        let runs: Vec<RunOf<'_, M>> = recordings.iter().map(|recording| RunOf::new(model, recording)).collect();
+        let runs: Vec<RunOf<'_, M>> = recordings.iter().map(|recording| RunOf::new(self.name, model, recording)).collect();
         (self.take)(&runs.iter().map(|run| run as &dyn UntypedRun).collect::<Vec<_>>());
         Ok(())
     }
 }
 
 struct RunOf<'a, M: Spelling> {
+    name: &'a str,
     model: &'a M,
     recording: &'a RecordingOf<M>,
     numbers: BTreeMap<M::Key, usize>,
 }
 
 impl<'a, M: Spelling> RunOf<'a, M> {
-    fn new(model: &'a M, recording: &'a RecordingOf<M>) -> Self {
+    fn new(name: &'a str, model: &'a M, recording: &'a RecordingOf<M>) -> Self {
         let mut numbers = BTreeMap::new();
         for operation in recording.recorded.history.operations() {
             let key = model.partition_key(&operation.input);
@@ -127,7 +141,7 @@ impl<'a, M: Spelling> RunOf<'a, M> {
             }
         }
         numbers.values_mut().zip(0..).for_each(|(number, next)| *number = next);
-        Self { model, recording, numbers }
+        Self { name, model, recording, numbers }
     }
 
     fn typed(&self, place: usize) -> &'a Operation<M::Input, M::Output> {
@@ -146,6 +160,10 @@ impl<M: Spelling> UntypedRun for RunOf<'_, M> {
 
     fn skipped(&self) -> usize {
         self.recording.recorded.skipped
+    }
+
+    fn suspect_lines(&self) -> &[usize] {
+        &self.recording.suspect_lines
     }
 
     fn lines(&self) -> &[usize] {
@@ -191,5 +209,12 @@ impl<M: Spelling> UntypedRun for RunOf<'_, M> {
         let explanation = linearizability::explain(self.model, &recorded.history, &typed, limits);
         let text = explanation.text_with_lines(self.model, &recorded.history, &recorded.lines);
         (explanation.with_key(illegal.key), text)
+    }
+
+    fn other_start(&self, illegal: &Illegal<usize>, limits: Limits<'_>) -> Option<OtherStart> {
+        let mut places = vec![Vec::new(); self.numbers.len()];
+        (0..self.lines().len()).for_each(|place| places[self.key(place)].push(place));
+        let of_key = |key: usize| places[key].iter().map(|place| other_start::spell(self.model, self.typed(*place))).collect();
+        other_start::find(self.name, (places.len(), illegal.key), &of_key, limits)
     }
 }

@@ -1,15 +1,19 @@
 //! A value in a file: the kinds that JSON and EDN share, and EDN's keywords.
 
+use super::number::Decimal;
 use bytes::Bytes;
-use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
-use serde_json::Value as Json;
-use std::fmt;
+use serde::de::{Deserialize, Deserializer, Error as _};
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
 
 /// Strings up to this length are copied rather than shared.
 const COPIED_MAX: usize = 64;
 
 /// The maximum length of an annotation's details, in characters.
 const DETAILS_MAX: usize = 400;
+
+/// The maximum depth of nested values. It is limited so that no file can exhaust the stack.
+pub(super) const DEPTH_MAX: usize = 64;
 
 /// A value as a file spells it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,7 +31,7 @@ pub enum Value {
     Keyword(String),
     /// An array, vector, list or set.
     List(Vec<Value>),
-    /// An object or map, in the order of the file.
+    /// An object or map.
     Map(Vec<(Value, Value)>),
     /// Anything else, such as a fraction, as it stands in the file.
     Other(String),
@@ -50,6 +54,48 @@ impl Value {
             Self::Int(number) => Some(Bytes::from(number.to_string())),
             _ => None,
         }
+    }
+
+    /// The bytes by which values of any kind are compared; `None` for null, which says that there is no value.
+    ///
+    /// Strings and whole numbers have their [`Self::bytes`]. Other values have their text in EDN, with the entries of maps sorted.
+    pub(super) fn identity(&self) -> Option<Bytes> {
+        self.bytes().or_else(|| (*self != Self::Null).then(|| self.canonical().into()))
+    }
+
+    /// Returns whether two spellings mean the same value.
+    pub(super) fn is_same(&self, other: &Self) -> bool {
+        self == other || self.identity() == other.identity()
+    }
+
+    fn canonical(&self) -> String {
+        match self {
+            Self::Null => "nil".to_owned(),
+            Self::Bool(_) | Self::Int(_) | Self::Keyword(_) => self.describe(),
+            Self::Text(bytes) => format!("\"{}\"", bytes.escape_ascii()),
+            Self::Other(text) => Decimal::parse(text).map_or_else(|| text.clone(), |number| number.text()),
+            Self::List(values) => format!("[{}]", values.iter().map(Self::canonical).collect::<Vec<_>>().join(" ")),
+            Self::Map(pairs) => {
+                let mut pairs: Vec<_> = pairs.iter().map(|(key, value)| key.canonical() + " " + &value.canonical()).collect();
+                pairs.sort();
+                format!("{{{}}}", pairs.join(", "))
+            }
+        }
+    }
+
+    /// Returns the elements of a set in one order, whichever order the file has.
+    pub(super) fn set(mut elements: Vec<Self>) -> Self {
+        if elements.iter().all(|element| matches!(element, Self::Int(_))) {
+            elements.sort_unstable();
+        } else {
+            elements.sort_by_cached_key(Self::canonical);
+        }
+        Self::List(elements)
+    }
+
+    /// Reads a number, or another word without quotes.
+    pub(super) fn word(word: &str) -> Self {
+        word.strip_suffix('N').unwrap_or(word).parse().map_or_else(|_| Self::Other(word.to_owned()), Self::Int)
     }
 
     /// Describes the value for people, in at most a line.
@@ -128,18 +174,35 @@ impl Value {
         }
     }
 
-    /// Converts any JSON. Fractions may stand in fields that histories do not use.
-    pub(super) fn any(json: Json) -> Self {
-        match json {
-            Json::Null => Self::Null,
-            Json::Bool(flag) => Self::Bool(flag),
-            Json::Number(number) => number.to_string().parse().map_or_else(|_| Self::Other(number.to_string()), Self::Int),
-            Json::String(text) => Self::Text(text.into()),
-            Json::Array(values) => Self::List(values.into_iter().map(Self::any).collect()),
-            Json::Object(pairs) => {
-                Self::map(pairs.into_iter().map(|(name, value)| (Self::Text(name.into()), Self::any(value))).collect())
-            }
+    /// Reads a text of JSON. Numbers keep all their digits, which they would not as floats.
+    pub(super) fn parse_json(text: &str) -> serde_json::Result<Self> {
+        Self::from_json(serde_json::from_str(text)?)
+    }
+
+    /// Converts JSON whose syntax has been checked.
+    pub(super) fn from_json(json: &RawValue) -> serde_json::Result<Self> {
+        Self::nested(json.get(), 0)
+    }
+
+    fn nested(text: &str, depth: usize) -> serde_json::Result<Self> {
+        if DEPTH_MAX < depth {
+            return Err(serde_json::Error::custom(format!("values nested more than {DEPTH_MAX} levels deep")));
         }
+        let inner = |json: &RawValue| Self::nested(json.get(), depth + 1);
+        Ok(match text.as_bytes() {
+            b"null" => Self::Null,
+            b"true" => Self::Bool(true),
+            b"false" => Self::Bool(false),
+            [b'"', plain @ .., b'"'] if !plain.contains(&b'\\') => Self::Text(Bytes::copy_from_slice(plain)),
+            [b'"', ..] => Self::Text(serde_json::from_str::<String>(text)?.into()),
+            [b'[', ..] => Self::List(serde_json::from_str::<Vec<_>>(text)?.into_iter().map(inner).collect::<Result<_, _>>()?),
+            [b'{', ..] => {
+                let pairs = serde_json::from_str::<BTreeMap<String, _>>(text)?.into_iter();
+                let pairs = pairs.map(|(name, json)| Ok((Self::Text(name.into()), inner(json)?)));
+                Self::map(pairs.collect::<serde_json::Result<_>>()?)
+            }
+            _ => Self::word(text),
+        })
     }
 
     /// Returns a map, or the bytes that it spells in hex.
@@ -165,52 +228,6 @@ impl Value {
 /// From JSON.
 impl<'de> Deserialize<'de> for Value {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(OfHistory)
-    }
-}
-
-struct OfHistory;
-
-impl<'de> Visitor<'de> for OfHistory {
-    type Value = Value;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a string, a whole number, true, false, null or a list")
-    }
-
-    fn visit_unit<E>(self) -> Result<Value, E> {
-        Ok(Value::Null)
-    }
-
-    fn visit_bool<E>(self, flag: bool) -> Result<Value, E> {
-        Ok(Value::Bool(flag))
-    }
-
-    fn visit_i64<E>(self, number: i64) -> Result<Value, E> {
-        Ok(Value::Int(number.into()))
-    }
-
-    fn visit_u64<E>(self, number: u64) -> Result<Value, E> {
-        Ok(Value::Int(number.into()))
-    }
-
-    fn visit_str<E>(self, text: &str) -> Result<Value, E> {
-        Ok(Value::text(text))
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Value, A::Error> {
-        let mut values = Vec::new();
-        while let Some(value) = list.next_element()? {
-            values.push(value);
-        }
-        Ok(Value::List(values))
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Value, A::Error> {
-        let mut pairs = Vec::new();
-        while let Some((key, value)) = map.next_entry::<String, Value>()? {
-            pairs.push((Value::text(&key), value));
-        }
-        Ok(Value::map(pairs))
+        Self::parse_json(&serde_json::Value::deserialize(deserializer)?.to_string()).map_err(D::Error::custom)
     }
 }

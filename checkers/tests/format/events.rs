@@ -101,5 +101,5 @@ fn times_can_give_the_order() {
     assert_eq!(runs[0].recorded.lines, [3, 1], "in the order of invocations");
     assert!(!is_legal(&register, &read(&file.replace("\"time\":10", "\"time\":14")).unwrap()[0].recorded));
     let error = read(&file.replace(",\"time\":10", "")).unwrap_err().to_string();
-    assert!(error.starts_with("file:3:1: found no `time`, expected a time of 64 bits"), "{error}");
+    assert!(error.starts_with("file:3:1: found no `time`, expected a time in every map"), "{error}");
 }

@@ -59,7 +59,6 @@ fn every_model_begins_as_it_is_told() {
 fn what_a_model_does_not_take_is_refused_with_what_it_takes() {
     let example = "or an object that says it for some keys, such as {\"k\":..}";
     for (model, initial, found, expected) in [
-        ("kv", "[1]", "a list of 1", "a value that every key has, or null"),
         ("kv", "", "an empty value", "a value that every key has, or null"),
         ("append-list", "1", "1", "a list of the elements, the oldest first"),
         ("set", "[1,1]", "2 elements, 1 of them different", "a list of the elements, each once"),
@@ -68,7 +67,6 @@ fn what_a_model_does_not_take_is_refused_with_what_it_takes() {
         ("queue", r#"{"k":[1],"j":2}"#, "2", "a list of the values, the oldest first"),
         ("unordered-queue", "true", "true", "a list of all values"),
         ("lock", "-1", "-1", "the token of the holder, true (held, with an unknown one) or null (free)"),
-        ("owned-lock", "[]", "a list of 0", "who holds the lock, or null"),
     ] {
         let error = is_legal(model, initial, &[]).unwrap_err().to_string();
         let expected = format!("found {found} as the initial state of the model `{model}`, expected {expected}; {example}");

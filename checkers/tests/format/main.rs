@@ -9,14 +9,18 @@ mod arbitrary;
 mod clients;
 mod edn;
 mod events;
+mod handled;
 mod initial;
 mod jepsen_log;
 mod jsonl;
+mod other_start;
 mod refused;
 mod room;
 mod round_trip;
 mod runs;
 mod text;
+mod times;
+mod values;
 
 use squall_checkers::format::spelling::Spelling;
 use squall_checkers::format::{self, FormatError, RecordedOf};

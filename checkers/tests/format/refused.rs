@@ -99,11 +99,12 @@ fn lines_of_jsonl() {
             r#"{"i":1,"c":1,"f":"txn","t0":6,"t1":8}"#,
             &format!("f:2:1: found a transaction (`txn`), expected {names}; {TRANSACTIONS}"),
         ),
-        (r#"{"i":1,"c":1,"f":"read","t0":6,"t1":8,"out":true}"#, "f:2:1: found true, expected a string or a whole number"),
         (r#"{"i":1,"c":1,"f":"read","a":3,"t0":6,"t1":8,"out":1}"#, "f:2:1: found 3, expected no argument of `read`"),
-        (r#"{"i":1,"c":1,"f":"write","t0":6,"t1":8}"#, "f:2:1: found no value, expected a string or a whole number"),
+        (
+            r#"{"i":1,"c":1,"f":"write","t0":6,"t1":8}"#,
+            "f:2:1: found no value, expected a value other than null, which says that there is none",
+        ),
         (r#"{"i":1,"c":1,"f":"write","a":1,"b":2,"t0":6,"t1":8}"#, "f:2:1: found 2, expected no second argument of `write`"),
-        (r#"{"i":1,"c":1,"f":"write","a":[1],"t0":6,"t1":8}"#, "f:2:1: found a list of 1, expected a string or a whole number"),
         (r#"{"i":1,"c":1,"f":"write","a":1,"t0":6,"t1":8,"out":1}"#, "f:2:1: found 1, expected no answer"),
         (
             r#"{"i":1,"c":1,"f":"read","t0":6,"t1":null,"out":1}"#,
@@ -114,8 +115,8 @@ fn lines_of_jsonl() {
             "f:2:39: found no field `t1`, expected i, c, f, t0 and t1 in each operation",
         ),
         (
-            r#"{"i":1,"c":1,"f":"read","t0":6.5,"t1":8,"out":1}"#,
-            "f:2:32: found floating point `6.5`, expected a whole number, not negative",
+            r#"{"i":1,"c":1,"f":"read","t0":[],"t1":8,"out":1}"#,
+            "f:2:1: found a list of 0, expected a time as `t0`: a number, or a date such as \"2026-01-31T12:00:00.25Z\"",
         ),
         (
             r#"{"i":-1,"c":1,"f":"read","t0":6,"t1":8,"out":1}"#,
@@ -187,8 +188,10 @@ fn maps_of_edn() {
         ),
         ("{:process 1, :type :invoke, :f :cas, :value 3}", "f:2:1: found 3, expected `[expected new]`"),
         ("{:process 1, :type :invoke, :f :cas, :value [1 2 3]}", "f:2:1: found a list of 3, expected `[expected new]`"),
-        ("{:process 1, :type :invoke, :f :write, :value 1.5}", "f:2:1: found 1.5, expected a string or a whole number"),
-        ("{:process 1, :type :invoke, :f :write, :value nil}", "f:2:1: found no value, expected a string or a whole number"),
+        (
+            "{:process 1, :type :invoke, :f :write, :value nil}",
+            "f:2:1: found no value, expected a value other than null, which says that there is none",
+        ),
         ("{:process 1, :type :begin, :f :read}", "f:2:1: found type :begin, expected :invoke, :ok, :fail or :info"),
         ("{:process 1, :type :invoke, :value 1}", "f:2:1: found no `:f`, expected it in every map"),
         (

@@ -19,12 +19,16 @@ pub(super) fn command() -> &'static str {
 pub(super) fn quoted(path: impl AsRef<Path>) -> String {
     let path = path.as_ref().as_os_str().as_encoded_bytes();
     let here: &[u8] = if path.starts_with(b"-") { b"./" } else { b"" };
-    let path = [here, path].concat();
+    word(&[here, path].concat())
+}
+
+/// Quotes bytes as one argument on one line.
+pub(super) fn word(bytes: &[u8]) -> String {
     let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"/._-+:,@%".contains(byte);
-    match str::from_utf8(&path) {
-        Ok(text) if !text.is_empty() && path.iter().all(is_plain) => text.to_owned(),
+    match str::from_utf8(bytes) {
+        Ok(text) if !text.is_empty() && bytes.iter().all(is_plain) => text.to_owned(),
         Ok(text) if text.chars().all(is_printable) => format!("'{}'", text.replace('\'', r"'\''")),
-        _ => escaped(&path),
+        _ => escaped(bytes),
     }
 }
 

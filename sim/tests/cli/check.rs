@@ -325,3 +325,26 @@ fn a_folder_for_histories_that_cannot_be_is_refused() {
     let said = folder.squall(&["run", "brief.ron", "--seed", "1", "--history-out", "file"]);
     assert!(said.code == 2 && said.err.lines().any(|line| line.starts_with("file: ")), "{said:?}");
 }
+
+#[test]
+fn a_verdict_says_what_was_skipped() {
+    let folder = Folder::new("check-skipped");
+    folder.write("a.log", "INFO jepsen.util - 0 :invoke :read nil\nINFO jepsen.core - hello\nINFO other - 0 :ok :read 2\n");
+    let said = folder.squall(&["check", "a.log", "--model", "register", "--json"]);
+    assert!(said.err.contains("\na.log: skipped 2 lines that are no operations of clients\na.log:3:1: warning: "), "{said:?}");
+    assert_eq!((said.code, &said.json()["files"][0]["suspect_lines"]), (0, &json!([3])));
+}
+
+#[test]
+fn an_initial_state_that_would_do_is_named() {
+    let folder = Folder::new("check-other-start");
+    for (value, options) in [("0", "--initial 0"), ("\"a b\"", "--initial 'a b'"), ("-x", "'--initial=-x'")] {
+        folder.write("a.txt", format!("0 :invoke :read nil\n0 :ok :read {value}\n"));
+        let said = folder.squall(&["check", "a.txt", "--model", "register", "--json"]);
+        assert!(said.code == 10 && said.err.ends_with(&format!("the history is linearizable: {options}\n")), "{said:?}");
+        let initial = format!("--initial={}", said.json()["files"][0]["illegal"]["legal_with"]["initial"].as_str().unwrap());
+        assert_eq!(folder.squall(&["check", "a.txt", "--model", "register", &initial]).code, 0);
+    }
+    folder.write("bad.edn", register("3"));
+    assert!(!folder.squall(&["check", "bad.edn", "--model", "register"]).err.contains("--initial"));
+}

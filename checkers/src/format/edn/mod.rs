@@ -9,7 +9,7 @@
 //! | `:type` | `:invoke`, then `:ok`, `:fail` (it had no effect) or `:info` (its outcome is unknown) |
 //! | `:f` | the operation, see [`super::spelling`] |
 //! | `:value` | the argument, `[expected new]` of a compare-and-set; in a read's return the value read, `nil` if there is none |
-//! | `:key` | the key; without it, a value of the form `[key value]` is taken for an operation on that key |
+//! | `:key` | the key; without it, a value of the form `[key value]` is an operation on that key, unless reads have no key |
 //! | `:time` | if given, nanoseconds: it must not run backwards within a process, nor by more than a second among processes |
 //! | `:index` | if given and not -1, it must rise; if it begins again at 0, another run begins, on an empty system |
 //!
@@ -27,13 +27,15 @@
 pub(super) mod syntax;
 
 use super::error::Misplaced;
-use super::events::Runs;
 use super::maps::Maps;
+use super::operations::Operations;
+use super::{Format, ReadOptions};
 use syntax::Forms;
 
-/// Reads a whole file.
-pub(super) fn read(runs: Runs<'_>, text: &str) -> Result<(), Misplaced> {
-    let mut maps = Maps::new(runs, ":");
+/// Reads a whole file. `expected` is the approximate number of operations.
+pub(super) fn read(operations: &mut dyn Operations, text: &str, options: &ReadOptions, expected: usize) -> Result<(), Misplaced> {
+    let all = || Forms::of_history(text).into_iter().flatten().flatten().map(|(_, map)| map);
+    let mut maps = Maps::new(operations, Format::Edn, options, expected, all);
     let mut forms = Forms::of_history(text)?;
     let mut histories = 1;
     while let Some(form) = forms.next() {
@@ -43,6 +45,8 @@ pub(super) fn read(runs: Runs<'_>, text: &str) -> Result<(), Misplaced> {
             maps.next_run()?;
         }
         maps.map(&map, place)?;
+        maps.runs.events.skipped += std::mem::take(&mut forms.comments);
     }
+    maps.runs.events.skipped += forms.comments;
     maps.runs.finish()
 }

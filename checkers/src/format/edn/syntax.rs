@@ -1,17 +1,16 @@
 //! The syntax of EDN: forms, each with the place where it begins.
 //!
 //! Written here because histories use only a small part of EDN, and because errors should name their place. Every form is
-//! read. Forms without a meaning in histories (fractions, characters, symbols) become [`Value::Other`]. Nesting is
+//! read. Fractions, characters and symbols become [`Value::Other`]. Nesting is
 //! limited, so that no file can exhaust the stack.
 
 use std::cell::Cell;
 
+use super::super::detect::is_record;
 use super::super::error::{Misplaced, Place, Wrong};
-use super::super::value::Value;
+use super::super::text::is_comment;
+use super::super::value::{DEPTH_MAX, Value};
 use bytes::Bytes;
-
-/// The maximum depth of nested forms.
-const DEPTH_MAX: usize = 64;
 
 /// The maps of a history, one after the other.
 pub(in super::super) struct Forms<'a> {
@@ -20,6 +19,8 @@ pub(in super::super) struct Forms<'a> {
     within: Option<(char, Place)>,
     /// The number of such vectors and lists so far, or 1 if there is none.
     pub histories: usize,
+    /// The number of lines of comments between the maps, since the caller has last reset it.
+    pub comments: usize,
     is_over: bool,
 }
 
@@ -27,14 +28,14 @@ impl<'a> Forms<'a> {
     /// Reads maps that stand in one vector or list, or one after the other.
     pub fn of_history(text: &'a str) -> Result<Self, Misplaced> {
         let mut reader = SyntaxReader::new(text, 1);
-        reader.skip()?;
+        let comments = reader.skip_between_maps()?;
         let within = reader.open();
-        Ok(Self { reader, within, histories: 1, is_over: false })
+        Ok(Self { reader, within, histories: 1, comments, is_over: false })
     }
 
     fn step(&mut self) -> Result<Option<(Place, Value)>, Misplaced> {
         loop {
-            self.reader.skip()?;
+            self.comments += self.reader.skip_between_maps()?;
             let place = self.reader.place();
             match (self.reader.peek(), self.within) {
                 (None, None) => return Ok(None),
@@ -51,7 +52,7 @@ impl<'a> Forms<'a> {
     /// Leaves a vector or list. Only another one, or nothing, may follow.
     fn end(&mut self) -> Result<(), Misplaced> {
         self.reader.bump();
-        self.reader.skip()?;
+        self.comments += self.reader.skip_between_maps()?;
         self.within = self.reader.open();
         match self.reader.peek() {
             Some(more) if self.within.is_none() => {
@@ -151,6 +152,27 @@ impl<'a> SyntaxReader<'a> {
                     self.discard()?;
                 }
                 _ => return Ok(()),
+            }
+        }
+    }
+
+    /// Like [`Self::skip`], but also skips comments of other languages. Returns the number of lines that were comments.
+    fn skip_between_maps(&mut self) -> Result<usize, Misplaced> {
+        let mut comments = 0;
+        loop {
+            let mut begins_line = self.at == 0;
+            while self.peek().is_some_and(|c| c.is_whitespace() || c == ',') {
+                begins_line |= self.bump() == Some('\n');
+            }
+            let rest = &self.text[self.at..];
+            if rest.starts_with("#_") {
+                self.at += 2;
+                self.discard()?;
+            } else if rest.starts_with(';') || begins_line && is_comment(rest) && !is_record(rest) {
+                comments += usize::from(begins_line);
+                self.at += rest.find('\n').unwrap_or(rest.len());
+            } else {
+                return Ok(comments);
             }
         }
     }
@@ -259,7 +281,7 @@ impl<'a> SyntaxReader<'a> {
         let place = self.place();
         self.bump();
         match self.peek() {
-            Some('{') => return self.until('}', "a set").map(Value::List),
+            Some('{') => return self.until('}', "a set").map(Value::set),
             Some('"') => return self.pattern(),
             // ##Inf, ##-Inf or ##NaN.
             Some('#') => {
@@ -336,7 +358,6 @@ impl<'a> SyntaxReader<'a> {
     fn atom(&mut self) -> Result<Value, Misplaced> {
         let place = self.place();
         let token = self.token();
-        let number = token.strip_suffix('N').unwrap_or(token);
         match token {
             "" => {
                 let found = self.peek().map_or_else(|| "nothing".to_owned(), |c| format!("`{c}`"));
@@ -345,7 +366,7 @@ impl<'a> SyntaxReader<'a> {
             "nil" => Ok(Value::Null),
             "true" => Ok(Value::Bool(true)),
             "false" => Ok(Value::Bool(false)),
-            _ => Ok(number.parse().map_or_else(|_| Value::Other(token.to_owned()), Value::Int)),
+            _ => Ok(Value::word(token)),
         }
     }
 

@@ -2,7 +2,9 @@
 
 use super::super::error::{Misplaced, Place, Wrong};
 use super::super::value::Value;
+use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
 use std::borrow::Cow;
 
 /// An operation as it stands in its line.
@@ -13,16 +15,17 @@ pub(super) struct Line<'a> {
     pub c: u64,
     #[serde(borrow)]
     pub f: Cow<'a, str>,
-    #[serde(default)]
-    pub k: Option<Value>,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "value")]
+    pub k: Value,
+    #[serde(default, deserialize_with = "value")]
     pub a: Value,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "value")]
     pub b: Value,
-    pub t0: u64,
+    #[serde(deserialize_with = "value")]
+    pub t0: Value,
     /// Required even if it is null, so that an operation without a return differs from a forgotten field.
-    #[serde(deserialize_with = "Option::deserialize")]
-    pub t1: Option<u64>,
+    #[serde(deserialize_with = "value")]
+    pub t1: Value,
     #[serde(default, deserialize_with = "given")]
     pub out: Option<Value>,
     #[serde(default)]
@@ -31,9 +34,22 @@ pub(super) struct Line<'a> {
     pub w: Option<u64>,
 }
 
+/// Reads a value from its text, so that numbers keep all their digits.
+fn value<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
+    Value::from_json(<&RawValue>::deserialize(deserializer)?).map_err(D::Error::custom)
+}
+
+/// Lists the times of all operations. It searches for the names of the fields, which is much faster than parsing each line.
+pub(super) fn times(text: &str) -> impl Iterator<Item = Value> {
+    ["\"t0\"", "\"t1\""].into_iter().flat_map(move |name| text.split(name).skip(1)).filter_map(|rest| {
+        let mut time = serde_json::Deserializer::from_str(rest.trim_start().strip_prefix(':')?);
+        value(&mut time).ok()
+    })
+}
+
 /// Reads a field that is present, null or not.
 fn given<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Value>, D::Error> {
-    Value::deserialize(deserializer).map(Some)
+    value(deserializer).map(Some)
 }
 
 /// Converts an error of serde in the object that begins at this line.

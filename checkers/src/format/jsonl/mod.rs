@@ -10,14 +10,14 @@
 //! | `f` | the operation's name, see [`super::spelling`] |
 //! | `k` | the key; required for `kv`, optional for models of a single object |
 //! | `a`, `b` | the arguments: the written value, or the expected and the new value of a compare-and-set |
-//! | `t0` | the time of the invocation, a whole number |
+//! | `t0` | the time of the invocation: a number, or a date of RFC 3339 |
 //! | `t1` | the time of the return; `null` if there was none and the outcome is unknown |
 //! | `out` | the answer, unless the operation only reports that it is done |
 //! | `fail` | `true` if the operation had no effect |
 //! | `w` | the witness: the operation's place in the order in which the system applied operations; optional |
 //!
-//! Times are ranks, nanoseconds or anything else that has an order; equal times are concurrent. Keys and values are
-//! strings or whole numbers. Bytes that are not UTF-8 are `{"hex":"00ff"}`.
+//! Times are ranks, nanoseconds or anything else that has an order; equal times are concurrent. Keys and values may be
+//! of any kind but null. Bytes that are not UTF-8 are `{"hex":"00ff"}`. Lines that begin with `#`, `//` or `;` are comments.
 //!
 //! `meta` may have these fields. `ops` is the number of operations; it reveals a file that is cut off between lines.
 //! `model` is the name of the model. `absent` concerns files of `kv`: an empty string means that there is nothing, unless
@@ -53,9 +53,11 @@ mod reader;
 mod writer;
 
 pub(super) use reader::read;
+pub(super) use writer::json;
 pub use writer::write;
 
 /// Returns the name of the model in the meta line of a file, if there is one.
 pub fn model(text: &str) -> Option<String> {
-    meta::Meta::parse(objects::objects(text).next()?.ok()?.1, 1).ok().flatten()?.model
+    let (text, _) = objects::without_comments(text);
+    meta::Meta::parse(objects::objects(&text).next()?.ok()?.1, 1).ok().flatten()?.model
 }

@@ -1,9 +1,20 @@
 //! Splits a file into its objects: one a line, in an array, or each over several lines, as formatters write them.
 
 use super::super::error::{Misplaced, Place, Wrong};
+use super::super::text::is_comment;
+use std::borrow::Cow;
 
 /// An object's text and the line where it begins.
 pub(super) type Object<'a> = (usize, &'a str);
+
+/// Empties the lines that are comments, and returns their numbers. No string of JSON spans lines, so none is harmed.
+pub(super) fn without_comments(text: &str) -> (Cow<'_, str>, Vec<usize>) {
+    let comments: Vec<usize> = (1..).zip(text.lines()).filter(|(_, line)| is_comment(line)).map(|(number, _)| number).collect();
+    if comments.is_empty() {
+        return (Cow::Borrowed(text), comments);
+    }
+    (text.split_inclusive('\n').map(|line| if is_comment(line) { "\n" } else { line }).collect::<String>().into(), comments)
+}
 
 /// All objects of a text.
 pub(super) fn objects(text: &str) -> Box<dyn Iterator<Item = Result<Object<'_>, Misplaced>> + '_> {

@@ -1,15 +1,16 @@
 //! Reads operations from objects.
 
 use super::super::error::{Misplaced, Place, Wrong};
-use super::super::events::{Runs, absent, key_bytes};
+use super::super::events::{absent, key_bytes};
 use super::super::maps::Maps;
 use super::super::operations::{Beside, Operations};
 use super::super::spelling::{Asked, named};
+use super::super::times::{self, Times};
 use super::super::value::Value;
 use super::super::{Format, ReadOptions};
-use super::line::{Line, reword};
+use super::line::{self, Line, reword};
 use super::meta::Meta;
-use super::objects::{Object, objects};
+use super::objects::{Object, objects, without_comments};
 use crate::history::{Operation, Outcome};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,13 +22,23 @@ pub(in super::super) fn read(
     options: &ReadOptions,
     expected: usize,
 ) -> Result<(), Misplaced> {
+    let (text, comments) = without_comments(text);
+    let text = &*text;
     let mut first =
         objects(text).filter_map(Result::ok).filter(|(number, object)| !matches!(Meta::parse(object, *number), Ok(Some(_))));
     if first.next().is_some_and(|(_, object)| is_event(object)) {
-        events(Runs::new(operations, Format::Jsonl, options, expected), text)
+        let all = || objects(text).filter_map(|object| Value::parse_json(object.ok()?.1).ok());
+        events(Maps::new(operations, Format::Jsonl, options, expected, all), text, &comments)
     } else {
-        whole_operations(operations, text, expected)
+        whole_operations(operations, text, &comments, expected)
     }
+}
+
+/// Removes the comments in front of a line, and returns their number.
+fn take_before(comments: &mut &[usize], line: usize) -> usize {
+    let count = comments.partition_point(|comment| *comment < line);
+    *comments = &comments[count..];
+    count
 }
 
 /// Returns whether an object has a key that only events have. The object may be malformed.
@@ -37,8 +48,8 @@ fn is_event(object: &str) -> bool {
 }
 
 /// Reads objects that are invocations and returns.
-fn events(runs: Runs<'_>, text: &str) -> Result<(), Misplaced> {
-    let (mut maps, mut model) = (Maps::new(runs, ""), None);
+fn events(mut maps: Maps<'_>, text: &str, mut comments: &[usize]) -> Result<(), Misplaced> {
+    let mut model = None;
     for object in objects(text) {
         let (number, object) = object?;
         if let Some(meta) = meta(object, number, &mut model)? {
@@ -46,17 +57,25 @@ fn events(runs: Runs<'_>, text: &str) -> Result<(), Misplaced> {
             maps.runs.events.empty_is_present = meta.empty_is_present();
             continue;
         }
-        let map = serde_json::from_str(object).map_err(|error| reword(number, &error))?;
-        maps.map(&Value::any(map), Place::line(number))?;
+        let map = Value::parse_json(object).map_err(|error| reword(number, &error))?;
+        maps.map(&map, Place::line(number))?;
+        maps.runs.events.skipped += take_before(&mut comments, number);
     }
+    maps.runs.events.skipped += comments.len();
     maps.runs.finish()
 }
 
 /// Reads objects that are whole operations.
-fn whole_operations(operations: &mut dyn Operations, text: &str, expected: usize) -> Result<(), Misplaced> {
+fn whole_operations(
+    operations: &mut dyn Operations,
+    text: &str,
+    mut comments: &[usize],
+    expected: usize,
+) -> Result<(), Misplaced> {
     operations.reserve(expected);
     let (witness, lines) = (Vec::with_capacity(expected), Vec::with_capacity(expected));
-    let mut reader = LineReader { operations, meta: Meta::default(), witness, lines, keys: BTreeSet::new() };
+    let times = Times::of(|| line::times(text));
+    let mut reader = LineReader { operations, meta: Meta::default(), times, witness, lines, keys: BTreeSet::new() };
     let (mut last, mut model) = (1, None);
     for object in objects(text) {
         let object = object?;
@@ -66,13 +85,13 @@ fn whole_operations(operations: &mut dyn Operations, text: &str, expected: usize
             Some(meta) => {
                 // A meta line at the beginning of the file ends no run.
                 if reader.meta != Meta::default() || !reader.lines.is_empty() {
-                    reader.end_run(last)?;
+                    reader.end_run(last, take_before(&mut comments, last))?;
                 }
                 reader.meta = meta;
             }
         }
     }
-    reader.end_run(last)
+    reader.end_run(last, comments.len())
 }
 
 /// Parses an object as a meta line; `None` if it is an operation. All runs of a file are judged by one `model`.
@@ -92,6 +111,7 @@ fn meta(object: &str, number: usize, model: &mut Option<String>) -> Result<Optio
 struct LineReader<'m> {
     operations: &'m mut dyn Operations,
     meta: Meta,
+    times: Times,
     witness: Vec<Option<u64>>,
     lines: Vec<usize>,
     /// The keys so far. There are few, so all operations on a key share its bytes.
@@ -109,19 +129,24 @@ impl LineReader<'_> {
     }
 
     fn operation(&mut self, number: usize, line: Line<'_>) -> Result<(), Wrong> {
-        if let Some(t1) = line.t1.filter(|t1| *t1 < line.t0) {
-            return Err(Wrong::new(format!("`t1` {t1}"), format!("`t0`, {}, or later", line.t0)));
+        let time = |name: &str, time: &Value| {
+            self.times.number(time).ok_or_else(|| Wrong::value(time, format!("a time as `{name}`: {}", times::EXPECTED)))
+        };
+        let t0 = time("t0", &line.t0)?;
+        let t1 = (line.t1 != Value::Null).then(|| time("t1", &line.t1)).transpose()?;
+        if t1.is_some_and(|t1| t1 < t0) {
+            return Err(Wrong::new(format!("`t1` {}", line.t1.describe()), format!("`t0`, {}, or later", line.t0.describe())));
         }
         let named = named(self.operations.names(), &line.f)?;
-        let key = line.k.as_ref().filter(|key| **key != Value::Null).map(|key| self.key(key)).transpose()?;
+        let key = (line.k != Value::Null).then(|| self.key(&line.k)).transpose()?;
         let asked = Asked { f: named.name, key, a: self.value(line.a), b: self.value(line.b) };
         let place = self.operations.count();
-        self.operations.invoke(line.i, line.c, &asked, line.t0)?;
+        self.operations.invoke(line.i, line.c, &asked, t0)?;
         let answer = line.out.map(|out| self.value(out));
-        match (line.fail, line.t1, &answer) {
+        match (line.fail, t1, &answer) {
             (false, Some(t1), answer) => self.operations.answer(place, answer.as_ref(), t1)?,
             (_, _, Some(answer)) => return Err(Wrong::value(answer, "no `out` of an operation that was not answered")),
-            (has_failed, t1, None) => self.operations.end(place, has_failed, t1.unwrap_or(line.t0)),
+            (has_failed, t1, None) => self.operations.end(place, has_failed, t1.unwrap_or(t0)),
         }
         self.witness.push(line.w);
         self.lines.push(number);
@@ -141,8 +166,8 @@ impl LineReader<'_> {
         if self.meta.empty_is_present() { value } else { absent(self.operations, value) }
     }
 
-    /// Ends the run at this line.
-    fn end_run(&mut self, last: usize) -> Result<(), Misplaced> {
+    /// Ends the run at this line. `skipped` is the number of its comments.
+    fn end_run(&mut self, last: usize, skipped: usize) -> Result<(), Misplaced> {
         let found = self.lines.len() as u64;
         if let Some(ops) = self.meta.ops.filter(|ops| *ops != found) {
             let wrong = Wrong::new(format!("{found} operations"), format!("{ops}, as the meta line says: is the file cut off?"));
@@ -150,13 +175,20 @@ impl LineReader<'_> {
         }
         self.keys.clear();
         let (witness, lines) = (std::mem::take(&mut self.witness), std::mem::take(&mut self.lines));
-        self.operations.end_run(Beside { format: Format::Jsonl, witness, lines, skipped: 0, annotations: Vec::new() })?;
-        one_after_the_other(self.operations)
+        self.operations.end_run(Beside {
+            format: Format::Jsonl,
+            witness,
+            lines,
+            skipped,
+            suspect_lines: Vec::new(),
+            annotations: Vec::new(),
+        })?;
+        one_after_the_other(self.operations, &self.times)
     }
 }
 
 /// Checks that each client has one operation at a time. After an unknown outcome it may go on at once.
-fn one_after_the_other(operations: &dyn Operations) -> Result<(), Misplaced> {
+fn one_after_the_other(operations: &dyn Operations, times: &Times) -> Result<(), Misplaced> {
     let mut last: BTreeMap<u64, (u64, u64, usize)> = BTreeMap::new();
     for (operation, line) in (0..).map_while(|place| operations.ended(place)) {
         let Operation { client, invoked_at, .. } = operation;
@@ -168,6 +200,7 @@ fn one_after_the_other(operations: &dyn Operations) -> Result<(), Misplaced> {
         if let Some((_, returned_at, first)) =
             last.insert(client, (invoked_at, returned_at, line)).filter(|(_, returned, _)| invoked_at < *returned)
         {
+            let [invoked_at, returned_at] = [invoked_at, returned_at].map(|time| times.describe(time));
             let found = format!("a second invocation of client {client} at {invoked_at}");
             let wrong = Wrong::new(found, format!("its operation of line {first} to return first, at {returned_at}"));
             return Err(wrong.at(Place::line(line)));

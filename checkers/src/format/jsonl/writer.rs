@@ -68,7 +68,8 @@ fn field(out: &mut String, name: &str, value: &Value) {
     let _ = write!(out, ",\"{name}\":{}", json(value));
 }
 
-fn json(value: &Value) -> String {
+/// Spells a value in JSON.
+pub(in super::super) fn json(value: &Value) -> String {
     match value {
         Value::Null => "null".to_owned(),
         Value::Bool(flag) => flag.to_string(),

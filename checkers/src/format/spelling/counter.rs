@@ -18,6 +18,8 @@ impl Spelling for Counter {
     fn output(&self, input: &Input, answer: Option<&Value>) -> Result<Output, Wrong> {
         match (&input.action, answer) {
             (Action::Add { .. }, None | Some(Value::Null)) => Ok(Output::Done),
+            // Many systems have no entry for a counter that nobody has added to.
+            (Action::Read, Some(Value::Null)) => Ok(Output::Sum(0)),
             (_, answer) => number(answered(answer)?).map(Output::Sum),
         }
     }
@@ -38,6 +40,6 @@ impl Spelling for Counter {
     }
 
     fn state(&self, state: &Value) -> Result<i128, Wrong> {
-        number(state).map(i128::from)
+        if *state == Value::Null { Ok(0) } else { number(state).map(i128::from) }
     }
 }

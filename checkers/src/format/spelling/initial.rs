@@ -38,7 +38,8 @@ impl<M: Spelling> Spelling for WithInitial<M> {
 /// Gives a model the initial state in this text: JSON, or else a string without quotes. An object gives the states of
 /// single keys.
 pub(in super::super) fn with_initial<M: Spelling + Model<Key = Bytes>>(model: M, text: &Bytes) -> Result<WithInitial<M>, Wrong> {
-    let spelled = serde_json::from_slice(text).unwrap_or_else(|_| Value::Text(text.clone()));
+    let spelled = std::str::from_utf8(text).ok().and_then(|text| Value::parse_json(text).ok());
+    let spelled = spelled.unwrap_or_else(|| Value::Text(text.clone()));
     let example = "or an object that says it for some keys, such as {\"k\":..}";
     let read = |value: &Value| model.state(value).map_err(|wrong| Wrong::new(wrong.found, format!("{}; {example}", M::STATE)));
     let Value::Map(pairs) = spelled else {

@@ -7,7 +7,7 @@
 //! | `kv` | `get` -> value or null, `put` a, `app` a, `cas` a b -> true or false, `del` (-> whether it was there) |
 //! | `append-list` | `append` a, `read` -> list |
 //! | `set` | `add` a and `remove` a (-> whether it changed anything), `contains` a -> true or false, `read` -> list |
-//! | `counter` | `add` a (-> the sum after it), `read` -> the sum |
+//! | `counter` | `add` a (-> the sum after it), `read` -> the sum; null is 0 |
 //! | `queue` | `enqueue` a, `dequeue` -> value, or null: empty |
 //! | `unordered-queue` | as `queue` |
 //! | `lock` | `acquire` -> token (null or true: none, false: busy), `release` a (the token, null: any) -> false if not held |
@@ -30,6 +30,7 @@ mod set;
 mod unordered_queue;
 
 use super::error::Wrong;
+use super::number::Decimal;
 use super::value::Value;
 use crate::model::Model;
 use bytes::Bytes;
@@ -108,7 +109,7 @@ impl Asked {
     ///
     /// # Errors
     ///
-    /// If it is neither a string nor a whole number, or if there is a second one.
+    /// If it is null, or if there is a second one.
     pub fn argument(&self) -> Result<Bytes, Wrong> {
         self.no_second()?;
         present(&self.a)
@@ -131,7 +132,7 @@ impl Asked {
     ///
     /// # Errors
     ///
-    /// If one of them is neither a string nor a whole number. The expected value may also be null.
+    /// If the new value is null.
     pub fn cas(&self) -> Result<(Option<Bytes>, Bytes), Wrong> {
         Ok((optional(&self.a)?, present(&self.b)?))
     }
@@ -214,7 +215,7 @@ pub(super) fn named(operations: &[Named], name: &str) -> Result<Named, Wrong> {
 
 /// Reads a value that must not be null.
 fn present(value: &Value) -> Result<Bytes, Wrong> {
-    value.bytes().ok_or_else(|| Wrong::value(value, "a string or a whole number"))
+    value.identity().ok_or_else(|| Wrong::value(value, "a value other than null, which says that there is none"))
 }
 
 /// A value that may be null.
@@ -226,17 +227,21 @@ fn optional(value: &Value) -> Result<Option<Bytes>, Wrong> {
 }
 
 fn number(value: &Value) -> Result<i64, Wrong> {
-    match value {
-        Value::Int(number) => i64::try_from(*number).map_err(|_| Wrong::value(value, "a whole number of 64 bits")),
-        value => Err(Wrong::value(value, "a whole number")),
-    }
+    let number = match value {
+        Value::Int(number) => Some(*number),
+        Value::Other(text) => Decimal::parse(text).and_then(|number| number.whole()),
+        Value::Text(_) => value.name().and_then(|digits| digits.parse().ok()),
+        _ => None,
+    };
+    let number = number.ok_or_else(|| Wrong::value(value, "a whole number"))?;
+    i64::try_from(number).map_err(|_| Wrong::value(value, "a whole number of 64 bits"))
 }
 
 /// Values of a list, in its order.
 fn list(value: &Value) -> Result<Vec<Bytes>, Wrong> {
     match value {
         Value::List(values) => values.iter().map(present).collect(),
-        value => Err(Wrong::value(value, "a list of strings or whole numbers")),
+        value => Err(Wrong::value(value, "a list")),
     }
 }
 

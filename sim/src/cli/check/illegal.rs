@@ -3,7 +3,7 @@
 //! Not here: the meaning of the fields (`squall_checkers::linearizability::Explanation`), and the text for people.
 
 use serde::Serialize;
-use squall_checkers::format::UntypedRun;
+use squall_checkers::format::{OtherStart, UntypedRun};
 use squall_checkers::history::Outcome;
 use squall_checkers::linearizability::{Answer, Explanation, Illegal, Relation, Source};
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,6 +36,23 @@ pub(super) struct IllegalJson {
     pub lines: BTreeMap<u64, usize>,
     /// The whole explanation as text for people.
     pub explanation: String,
+    /// Another initial state with which the whole history is legal, if one was found.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub legal_with: Option<StartJson>,
+}
+
+/// The values of the options `--model` and `--initial`.
+#[derive(Debug, Serialize)]
+pub(super) struct StartJson {
+    pub model: String,
+    /// `null` if the option must be left out.
+    pub initial: Option<String>,
+}
+
+impl From<OtherStart> for StartJson {
+    fn from(start: OtherStart) -> Self {
+        Self { model: start.model, initial: start.initial }
+    }
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -100,6 +117,7 @@ impl IllegalJson {
             pending: why.pending.clone(),
             operations,
             explanation: text,
+            legal_with: None,
         }
     }
 

@@ -19,7 +19,7 @@ use squall_checkers::format::{self, FailedCas, Order, ReadOptions, UntypedRun};
 use squall_checkers::history::Outcome;
 use squall_checkers::linearizability::{Explanation, Limit, Limits, Progress, Time, Verdict as Linearizability};
 
-use self::illegal::IllegalJson;
+use self::illegal::{IllegalJson, StartJson};
 use self::orders::OrderJson;
 use self::report::{FileJson, Verdict};
 use super::arguments::Check;
@@ -207,6 +207,7 @@ fn describe(
         failed: count(Outcome::Fail),
         keys: keys.len(),
         skipped: run.skipped(),
+        suspect_lines: run.suspect_lines().to_vec(),
         ..FileJson::default()
     };
     match verdict {
@@ -217,7 +218,8 @@ fn describe(
         Linearizability::Illegal(illegal) => {
             json.verdict = Verdict::Illegal;
             let (why, text) = run.explain(&illegal, limits);
-            json.illegal = Some(IllegalJson::new(run, illegal, &why, text));
+            let legal_with = run.other_start(&illegal, limits).map(StartJson::from);
+            json.illegal = Some(IllegalJson { legal_with, ..IllegalJson::new(run, illegal, &why, text) });
             (json, Orders::new(), Some(why))
         }
         Linearizability::Unknown { key, limit } => {

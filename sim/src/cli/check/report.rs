@@ -4,14 +4,20 @@ use std::fmt::Write as _;
 
 use serde::Serialize;
 
-use super::illegal::IllegalJson;
+use super::illegal::{IllegalJson, StartJson};
 use super::orders::OrderJson;
 use crate::campaign::verdict;
-use crate::cli::shown;
+use crate::cli::{shell, shown};
 use crate::run::text::Seconds;
 
 /// The most lines of an explanation that people are shown. `--json` has all of them.
 const LINES_MAX: usize = 40;
+
+/// The most suspect lines of a run that people are shown.
+const SUSPECTS_MAX: usize = 5;
+
+/// The most bytes of an initial state that people are shown.
+const STATE_BYTES_MAX: usize = 400;
 
 /// The verdict on a history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -82,6 +88,9 @@ pub(super) struct FileJson {
     pub keys: usize,
     /// Lines that are not operations of clients.
     pub skipped: usize,
+    /// The skipped lines that look like an operation, or like a part of one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub suspect_lines: Vec<usize>,
     /// The time that the judgement took, without reading the file.
     pub wall_ns: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -163,7 +172,7 @@ fn row(file: &FileJson) -> [String; 8] {
 
 /// Explains why a history has no order, or why the search gave up.
 pub(super) fn explanation(file: &FileJson) -> String {
-    let mut out = String::new();
+    let mut out = skipped(file);
     if let Some(illegal) = &file.illegal {
         let at = illegal.line.map(|line| format!(":{line}:1")).unwrap_or_default();
         out += &format!("\n{}{at}: not linearizable\n", shown::name(&file.file));
@@ -177,11 +186,43 @@ pub(super) fn explanation(file: &FileJson) -> String {
         if illegal.hit_limit() {
             out += "  --configurations, --memory-limit and --time-limit allow to look for longer\n";
         }
+        if let Some(start) = &illegal.legal_with {
+            out += &format!("  with another initial state the history is linearizable: {}\n", options(start, &file.model));
+        }
     }
     if let Some(limit) = file.told_limit() {
         out += &format!("\n{}: nobody knows, because a limit was reached: {limit}\n", file.name());
     }
     out
+}
+
+/// Says how many lines were skipped, and warns of those that may have been operations.
+fn skipped(file: &FileJson) -> String {
+    let mut out = match file.skipped {
+        0 => String::new(),
+        1 => format!("\n{}: skipped 1 line that is no operation of a client\n", file.name()),
+        many => format!("\n{}: skipped {many} lines that are no operations of clients\n", file.name()),
+    };
+    for line in file.suspect_lines.iter().take(SUSPECTS_MAX) {
+        let warning = "this skipped line looks like an operation or a part of one, so the verdict may be wrong";
+        out += &format!("{}:{line}:1: warning: {warning}\n", shown::name(&file.file));
+    }
+    if SUSPECTS_MAX < file.suspect_lines.len() {
+        out += &format!("and {} more such lines, which --json has\n", file.suspect_lines.len() - SUSPECTS_MAX);
+    }
+    out
+}
+
+/// The options that set an initial state, for a file that was judged by `model`.
+fn options(start: &StartJson, model: &str) -> String {
+    let other_model = if start.model == model { String::new() } else { format!("--model {} ", start.model) };
+    match &start.initial {
+        None => "leave out --initial".to_owned(),
+        Some(state) if STATE_BYTES_MAX < state.len() => format!("{other_model}--initial with the state that --json has"),
+        // A state that begins with a dash must not be taken for an option.
+        Some(state) if state.starts_with('-') => shell::word(format!("--initial={state}").as_bytes()),
+        Some(state) => format!("{other_model}--initial {}", shell::word(state.as_bytes())),
+    }
 }
 
 #[cfg(test)]

@@ -53,6 +53,7 @@ struct HistoryJson<'a> {
     model: &'a str,
     verdict: &'a str,
     limit: Option<&'a str>,
+    skipped: usize,
     /// Subtracted from all times, because the program's numbers are exact up to 2^53 only.
     base: String,
     keys: Vec<String>,
@@ -123,6 +124,7 @@ impl<'a> HistoryJson<'a> {
             model: judged.model,
             verdict: judged.verdict,
             limit: judged.limit,
+            skipped: run.skipped(),
             base: base.to_string(),
             keys: run.keys().iter().map(|key| cut(key, CALL_MAX)).collect(),
             operations: (0..count).map(|place| row(run, place, base)).collect(),

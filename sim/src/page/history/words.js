@@ -20,7 +20,7 @@ function tellVerdict() {
   const clients = new Set(operations.map((one) => one.client)).size;
   const plural = (count, word) => `${count} ${word}${count === 1 ? "" : "s"}`;
   element("facts").textContent = `model ${DATA.model}: ${plural(operations.length, "operation")} of ${plural(clients, "client")} on ` +
-    `${plural(DATA.keys.length, "key")}, ${count(UNKNOWN)} of unknown outcome, ${count(FAILED)} failed`;
+    `${plural(DATA.keys.length, "key")}, ${count(UNKNOWN)} of unknown outcome, ${count(FAILED)} failed, ${plural(DATA.skipped, "line")} skipped`;
 }
 
 /** The explanation; each operation that it names can be looked at. */
