@@ -5,7 +5,8 @@
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: squall-hunt
+  # Each hunt is a new Job, because the pods of a Job cannot be changed. Start it with `kubectl create`, not `apply`.
+  generateName: squall-hunt-
 spec:
   completionMode: Indexed
   completions: 64

@@ -40,11 +40,14 @@ pub struct Config {
     /// The time after which a session that is not used is closed. It is the log's time, which only passes while there is a leader,
     /// so no wall clock counts. 0, the default, closes sessions only for new ones (`limits.sessions_max`).
     ///
-    /// Set it when all members run a release that knows it. An older one would keep the sessions.
+    /// Sessions begin to expire when a leader has met every member in a release that knows this setting, because the first release
+    /// would keep them. No member may go back to that release afterwards.
     pub session_expiry_ns: u64,
     /// The most by which this machine's clock may be faster or slower than true time, in millionths. Only
     /// [`Request::LeaseQuery`](crate::node::request::Request::LeaseQuery) relies on it, at all members. Default 10,000, which is 1 %: clocks
     /// that are being corrected differ by at most a twentieth of it.
+    ///
+    /// No value covers a clock that stops, as that of a paused or migrating virtual machine may. Do not use leases there.
     pub clock_drift_ppm: u32,
     /// The most bytes that a start or a repair reads from the log at once, from [`PIECE_BYTES_MIN`] to [`PIECE_BYTES_MAX`]. Default
     /// 4 MiB, which is the maximum: a quarter of it makes a start a tenth slower, because one thread reads for another.

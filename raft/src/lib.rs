@@ -47,8 +47,14 @@ pub mod node;
 
 pub mod compat;
 
-#[cfg(feature = "server")]
+#[cfg(all(feature = "server", unix))]
 pub mod server;
+
+#[cfg(all(feature = "server", not(unix)))]
+compile_error!(
+    "the feature `server` of squall-raft needs Unix, because its log relies on how Unix syncs, renames and locks files; \
+     on Windows, build in WSL or a container, or use the engine without this feature"
+);
 
 #[cfg(feature = "mutants")]
 pub mod mutants;
@@ -57,6 +63,6 @@ pub use applier::StateMachine;
 pub use config::Config;
 pub use membership::Configuration;
 pub use node::{Node, NodeConfig};
-#[cfg(feature = "server")]
+#[cfg(all(feature = "server", unix))]
 pub use server::{Server, ServerConfig, cluster::ClusterClient, files::Folder, native::Native, tap::Tracing};
 pub use types::{ClusterId, NodeId};

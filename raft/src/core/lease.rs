@@ -5,7 +5,7 @@
 //! the moment when the leader *sent* the round that the quorum has answered, on the leader's own clock.
 //!
 //! Clocks differ. Each one may be faster or slower than true time by `Config::clock_drift_ppm`, and the lease is shorter by what
-//! two of them can differ. The promise ends with a clock that drifts more.
+//! two of them can differ. The promise ends with a clock that drifts more, or that stops in a paused virtual machine.
 //!
 //! A leader that has told a member to take over has no lease for the rest of its term. The order may be slow, and the member obeys
 //! it unless it knows of a later round. It forgets such rounds when it restarts.

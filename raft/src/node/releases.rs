@@ -1,6 +1,8 @@
 //! The abilities that members of older releases lack. While one lacks an ability, the others do without it.
 //!
-//! Members that were never met count as able.
+//! Members that were never met count as able, except before the first expiry of sessions ([`super::log_time`]).
+
+use std::collections::BTreeSet;
 
 use super::Node;
 use crate::applier::StateMachine;
@@ -20,6 +22,8 @@ pub(super) struct Lacking {
     pub(super) details: Vec<NodeId>,
     /// Members that would take a witness for a member with a state machine.
     witnesses: Vec<NodeId>,
+    /// The nodes that were met; `None` if the driver does not tell of all meetings.
+    pub(super) met: Option<BTreeSet<NodeId>>,
 }
 
 fn note(lacking: &mut Vec<NodeId>, member: NodeId, is_able: bool) {
@@ -45,6 +49,9 @@ impl<S: StateMachine> Node<S> {
     /// followers cannot serve linearizable reads either.
     pub fn meet_details(&mut self, member: NodeId, knows_details: bool) {
         note(&mut self.lacking.details, member, knows_details);
+        if let Some(met) = &mut self.lacking.met {
+            met.insert(member);
+        }
     }
 
     /// Notes whether a member's release knows witnesses. While one does not, there are none.
@@ -56,7 +63,7 @@ impl<S: StateMachine> Node<S> {
     #[doc(hidden)]
     #[must_use]
     pub fn knows_older_release(&self) -> bool {
-        let Lacking { snapshots, changes, details, witnesses } = &self.lacking;
+        let Lacking { snapshots, changes, details, witnesses, .. } = &self.lacking;
         [snapshots, changes, details, witnesses].into_iter().any(|lacking| !lacking.is_empty())
     }
 

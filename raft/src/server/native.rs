@@ -51,7 +51,7 @@ pub struct Native {
 }
 
 /// The time since this machine was started. It goes on while the machine is suspended, so a leader that was suspended knows that
-/// its lease has ended.
+/// its lease has ended. A hypervisor that pauses the machine may stop it, and the machine cannot tell.
 #[cfg(target_os = "linux")]
 fn running() -> Duration {
     let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
@@ -94,6 +94,13 @@ impl Native {
         Self { names, ..self }
     }
 
+    /// The runtime for a new task. A server's tasks all belong to its own, because its callers may have none, or one that ends
+    /// soon. A client has no disk, and may outlive its first runtime, so it prefers that of its caller.
+    fn runtime(&self) -> Handle {
+        let first = self.runtime.get_or_init(Handle::current);
+        if self.disk.is_some() { first.clone() } else { Handle::try_current().unwrap_or_else(|_| first.clone()) }
+    }
+
     async fn look_up(&self, name: &str) -> io::Result<Vec<SocketAddr>> {
         match name.parse() {
             Ok(address) => Ok(vec![address]),
@@ -122,12 +129,11 @@ impl Env for Native {
     }
 
     fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
-        self.runtime.get_or_init(Handle::current);
-        tokio::spawn(future).abort_handle()
+        self.runtime().spawn(future).abort_handle()
     }
 
     fn work(&self, _commands: Range<u64>, work: impl FnOnce() + Send + 'static) {
-        self.worker.begin(work);
+        self.worker.begin(|| self.runtime(), work);
     }
 
     async fn listen(&self, address: &str) -> io::Result<TcpListener> {

@@ -152,6 +152,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let mut node = Node::boot(config, boot, &mut effects);
         node.answer_when_asked();
         node.apply_when_asked();
+        node.expect_meetings();
         let open = BTreeMap::new();
         let (halted, stopping, applies) = (None, false, false);
         let (lanes, members_since) = (BTreeMap::new(), None);

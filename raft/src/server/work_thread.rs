@@ -17,12 +17,12 @@ type Work = Box<dyn FnOnce() + Send>;
 pub(super) struct WorkThread(Arc<Mutex<Option<mpsc::Sender<Work>>>>);
 
 impl WorkThread {
-    /// Lets the thread do a piece of work behind all earlier ones.
-    pub(super) fn begin(&self, work: impl FnOnce() + Send + 'static) {
+    /// Lets the thread do a piece of work behind all earlier ones. `runtime` returns that of the server.
+    pub(super) fn begin(&self, runtime: impl Fn() -> Handle, work: impl FnOnce() + Send + 'static) {
         let queue = &mut *lock(&self.0);
         let queue = queue.get_or_insert_with(|| {
             let (queue, waiting) = mpsc::channel::<Work>();
-            let runtime = Handle::current();
+            let runtime = runtime();
             let run = move || {
                 // The work may spawn tasks.
                 let _runtime = runtime.enter();
@@ -35,7 +35,7 @@ impl WorkThread {
         });
         if let Err(mpsc::SendError(work)) = queue.send(Box::new(work)) {
             // There is no thread, so the runtime must do.
-            Handle::current().spawn(async move { work() });
+            runtime().spawn(async move { work() });
         }
     }
 }

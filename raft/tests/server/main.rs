@@ -34,6 +34,10 @@ mod slow_commands;
 
 mod slow_queries;
 
+mod other_threads;
+
+mod expiry;
+
 mod busy;
 
 mod quiet;

@@ -78,7 +78,12 @@ impl Direct {
 fn allocate() -> io::Result<MmapMut> {
     let memory = MmapMut::map_anon(2 * LARGE_PAGE_BYTES)?;
     #[cfg(target_os = "linux")]
-    let _ = memory.advise(memmap2::Advice::HugePage); // only a hint
+    {
+        // The program around the server may fork during a direct write. If the child shared these pages, the file could get
+        // other bytes than were copied here (open(2), `O_DIRECT`).
+        memory.advise(memmap2::Advice::DontFork)?;
+        let _ = memory.advise(memmap2::Advice::HugePage); // only a hint
+    }
     Ok(memory)
 }
 
@@ -141,6 +146,19 @@ mod tests {
         for (len, gains) in [(SHORTEST - 4096, false), (SHORTEST, true), (LONGEST, true), (LONGEST + 4096, false)] {
             assert_eq!(write(&mut direct, 4096, len), gains && is_supported(4096), "{len} bytes");
         }
+    }
+
+    #[test]
+    fn a_child_process_does_not_inherit_the_buffer() {
+        let memory = allocate().expect("memory");
+        let has_it = |line: &str| {
+            let (from, to) = line.split(' ').next()?.split_once('-')?;
+            Some((usize::from_str_radix(from, 16).ok()?..usize::from_str_radix(to, 16).ok()?).contains(&memory.as_ptr().addr()))
+        };
+        let maps = std::fs::read_to_string("/proc/self/smaps").expect("the mappings of this process");
+        let mut lines = maps.lines().skip_while(|line| has_it(line) != Some(true));
+        let flags = lines.find(|line| line.starts_with("VmFlags:")).expect("the flags of the buffer");
+        assert!(flags.split(' ').any(|flag| flag == "dc"), "found {flags}, expected `dc`: do not copy on fork");
     }
 
     /// Most file systems refuse an odd offset.

@@ -253,6 +253,10 @@ fn begin_write_back(file: &File, offset: u64, len: u64) {
 #[cfg(not(target_os = "linux"))]
 fn begin_write_back(_: &File, _: u64, _: u64) {}
 
+/// The answers of file systems that cannot reserve space. ZFS on FreeBSD answers `EINVAL`, which means nothing else here because the
+/// length is checked before. `ENOTSUP` differs from `EOPNOTSUPP` on macOS.
+const UNSUPPORTED: [Errno; 4] = [Errno::OPNOTSUPP, Errno::NOTSUP, Errno::NOSYS, Errno::INVAL];
+
 /// The result of reserving space, if nothing failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reserved {
@@ -266,7 +270,7 @@ pub(super) fn reserve(mut attempt: impl FnMut() -> Result<(), Errno>) -> io::Res
         match attempt() {
             Ok(()) => return Ok(Reserved::Yes),
             Err(Errno::INTR) => {}
-            Err(Errno::OPNOTSUPP | Errno::NOSYS) => return Ok(Reserved::Unsupported),
+            Err(error) if UNSUPPORTED.contains(&error) => return Ok(Reserved::Unsupported),
             Err(error) => return Err(error.into()),
         }
     }

@@ -94,7 +94,10 @@ fn space_is_reserved_whoever_interrupts_and_wherever_that_is_possible() {
     };
     assert_eq!(after(3, Ok(())).unwrap(), Reserved::Yes);
     assert_eq!(after(1, Err(Errno::OPNOTSUPP)).unwrap(), Reserved::Unsupported);
-    assert_eq!(after(0, Err(Errno::NOSYS)).unwrap(), Reserved::Unsupported);
+    for error in [Errno::NOSYS, Errno::NOTSUP, Errno::INVAL] {
+        assert_eq!(after(0, Err(error)).unwrap(), Reserved::Unsupported, "{error}");
+    }
+    assert!(after(0, Err(Errno::IO)).is_err());
     assert_eq!(after(2, Err(Errno::NOSPC)).unwrap_err().kind(), io::ErrorKind::StorageFull);
 }
 
