@@ -14,6 +14,9 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The test of upgrades builds the last release from the history.
+          fetch-depth: 0
       - run: .ci/run
       - uses: actions/upload-artifact@v4
         if: failure()
@@ -21,6 +24,7 @@ jobs:
           name: failures
           path: |
             target/ci/failures/
+            target/upgrade/clusters/*/*.log
             seeds/
           if-no-files-found: ignore
   # A small sample of small bugs, as a job of its own, because it compiles the engine once more.

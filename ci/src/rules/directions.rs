@@ -18,6 +18,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("ci/peers", &["squall-raft", "squall-sim"]),
     // Likewise. It judges mutants of the engine.
     ("ci/storm", &["squall-sim"]),
+    // Likewise. It runs the engine beside its last release.
+    ("ci/upgrade", &["squall-raft"]),
     ("ci", &[]),
 ];
 
