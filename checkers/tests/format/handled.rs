@@ -23,13 +23,13 @@ const FILES: [&str; 6] = [
 
 fn gzip(bytes: &[u8]) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-    encoder.write_all(bytes).unwrap();
-    encoder.finish().unwrap()
+    encoder.write_all(bytes).expect("memory");
+    encoder.finish().expect("memory")
 }
 
 fn refused(bytes: &[u8], memory_bytes: u64) -> String {
     let options = ReadOptions { memory_bytes, ..ReadOptions::default() };
-    read_all(&Register::default(), "file", bytes, &options).unwrap_err().to_string()
+    read_all(&Register::default(), "file", bytes, &options).expect_err("it is no history").to_string()
 }
 
 #[test]

@@ -16,7 +16,7 @@ fn found(model: &str, initial: Option<&'static str>, operations: &[&str]) -> Opt
         let Verdict::Illegal(illegal) = runs[0].check(Limits::default(), &mut |_| {}) else { panic!("{operations:?} are legal") };
         start = runs[0].other_start(&illegal, Limits::default());
     })
-    .unwrap();
+    .expect("a history");
     start.map(|start| format!("{} {}", start.model, start.initial.unwrap_or_else(|| "empty".to_owned()).replace('"', "'")))
 }
 

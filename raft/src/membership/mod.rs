@@ -18,7 +18,7 @@ use std::sync::Arc;
 use thiserror::Error;
 
 pub(crate) use self::change::ADDRESS_BYTES_MAX;
-#[cfg(feature = "server")]
+#[cfg(all(feature = "server", unix))]
 pub(crate) use self::change::is_address;
 pub use self::change::{Change, ChangeError};
 use crate::types::{Incarnation, NodeId};
