@@ -33,6 +33,8 @@ pub mod limit;
 
 pub mod message;
 
+pub mod greeting;
+
 pub mod observation;
 
 pub mod log_view;

@@ -9,6 +9,7 @@ use std::{fmt, mem};
 use bytes::Bytes;
 
 use crate::entry::Entries;
+use crate::greeting::Greeting;
 use crate::hash_encoding::{HashEncode, Sink, tagged, tagged_pair, tagged_pairs};
 use crate::process::{Label, Lane, MessageLabel};
 use crate::types::{BootNumber, ClusterId, LogId, LogIndex, Peer, Term};
@@ -33,7 +34,8 @@ pub struct Envelope {
     pub to: Peer,
     /// The sender's term.
     pub term: Term,
-    /// The sender's boot.
+    /// Tells the sender's boots apart. A [`Node`](crate::node::Node) draws a number for it, because a copy of its folder would
+    /// count the same boots.
     pub boot: BootNumber,
     /// The leader's replication session with this follower; echoed in answers. A leader opens a new session when it
     /// restarts replication. Rejections and gaps that are reported in older sessions are then ignored.
@@ -624,5 +626,21 @@ messages! {
             tagged_pairs(sink, (13, first.term.0, first.index.0), (0, u64::from(*lacks), entries.len() as u64));
             entries.iter().for_each(|entry| entry.encode(sink));
         },
+    }
+
+    /// A member shows who it is. The [`Node`](crate::node::Node) takes it, and a core alone ignores it. It has no term.
+    Greeting {
+        /// The content.
+        greeting: Box<Greeting>,
+    } = "greeting" since term 0 {
+        carries: Carried::Nothing,
+        about: LogIndex(0),
+        names: (Term(0), LogIndex(0)),
+        fits(term): false,
+        claims(sender): Claim::Nothing,
+        promises: Promise::Nothing,
+        told_if_late: None,
+        says(envelope, f): write!(f, " {greeting}"),
+        hashed(sink): { tagged(sink, 19, 0); sink.bytes(&greeting.encode()) },
     }
 }

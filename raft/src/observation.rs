@@ -6,9 +6,10 @@
 
 use std::fmt;
 
+use crate::greeting::Objection;
 use crate::hash_encoding::{HashEncode, Sink, tagged, tagged_pair, tagged_pair_with};
 use crate::limit::Limit;
-use crate::types::{LogId, LogIndex, NodeId, SessionId, Term};
+use crate::types::{BootNumber, Incarnation, LogId, LogIndex, NodeId, SessionId, Term};
 
 /// The audience of an observation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -444,6 +445,107 @@ observations! {
     } for Audience::Warned("a follower has lost entries that it had acknowledged, and gets them again; check its disk") => {
         says(f): write!(f, "finds that node {follower} has lost entries that it had acknowledged up to {acknowledged}"),
         hashed(sink): tagged_pair(sink, 60, follower.0, acknowledged.0),
+    }
+
+    /// The node hears the messages of one start of another node from now on, or of none.
+    Admitted {
+        /// The other node.
+        member: NodeId,
+        /// The `boot` in the envelopes of that start.
+        start: Option<BootNumber>,
+    } for Audience::Developers => {
+        says(f): write!(f, "{} n{member}", if start.is_some() { "hears" } else { "no longer hears" }),
+        hashed(sink): tagged_pair(sink, 50, member.0, start.map_or(0, |start| start.0.into())),
+    }
+
+    /// Another node is not the member that it claims to be. Its messages count for nothing.
+    MemberRefused {
+        /// The member that it claims to be.
+        member: NodeId,
+        /// The reason.
+        objection: Objection,
+    } for Audience::Alarmed(
+        "a node is refused; unless the member's own folder can be started, send `Change::renewed` and give it an empty one"
+    ) => {
+        says(f): write!(f, "refuses the node that claims to be n{member}, because {objection}"),
+        hashed(sink): tagged_pair(sink, 51, member.0, objection as u64),
+    }
+
+    /// Another member has refused this node's folder. The node halts.
+    FolderRefused {
+        /// The reason.
+        objection: Objection,
+    } for Audience::Developers => {
+        says(f): write!(f, "is refused, because {objection}"),
+        hashed(sink): tagged(sink, 52, objection as u64),
+    }
+
+    /// The log lacks entries that this node had acknowledged. It gets them again, and elects nobody who lacks them.
+    EntriesLost {
+        /// The last entry that is left.
+        last: LogIndex,
+        /// The last entry that it is known to have had.
+        had: LogIndex,
+    } for Audience::Warned("this member's disk has lost acknowledged entries; it gets them again from the leader") => {
+        says(f): write!(f, "had entries up to {had}, and has lost those behind {last}"),
+        hashed(sink): tagged_pair(sink, 53, last.0, had.0),
+    }
+
+    /// The settings name other first members than those with which the folder began. The folder's count.
+    FirstMembersKept for Audience::Warned(
+        "`Config::membership` differs from the first members of this folder, and is ignored; change members with `Request::Change`"
+    ) => {
+        says(f): f.write_str("keeps the first members of its folder"),
+        hashed(sink): tagged(sink, 54, 0),
+    }
+
+    /// This node has no entries, and has met a running cluster of its id with other first members than its settings name.
+    FoundingTakenOver {
+        /// The member that it has met.
+        from: NodeId,
+    } for Audience::Warned(
+        "a cluster with this id runs already, so `Config::membership` founds none; a new member is added with `Request::Change`"
+    ) => {
+        says(f): write!(f, "takes the first members of n{from}"),
+        hashed(sink): tagged(sink, 55, from.0),
+    }
+
+    /// This node has no entries, and another one has other members than its settings name.
+    OtherFirstMembers {
+        /// The other node.
+        member: NodeId,
+    } for Audience::Warned(
+        "another node has other members than `Config::membership`; all founders need the same list, and a later member is added \
+         with `Request::Change`"
+    ) => {
+        says(f): write!(f, "founds no cluster with n{member}"),
+        hashed(sink): tagged(sink, 56, member.0),
+    }
+
+    /// A member runs in an incarnation that this leader's log does not have.
+    RenewalMissing {
+        /// The member.
+        member: NodeId,
+        /// The incarnation of its settings.
+        incarnation: Incarnation,
+    } for Audience::Warned(
+        "a member runs in an incarnation that the log lacks; the leader repeats a lost renewal, but cannot correct a wrong number"
+    ) => {
+        says(f): write!(f, "finds n{member} in incarnation {incarnation}"),
+        hashed(sink): tagged_pair(sink, 57, member.0, incarnation.0.into()),
+    }
+
+    /// The state machine of another member had another digest than this one after the same entry.
+    ReplicasDiffer {
+        /// The other member.
+        member: NodeId,
+        /// The entry.
+        index: LogIndex,
+    } for Audience::Alarmed(
+        "replicas differ after the same commands; the state machine must use no clock, randomness or unordered map"
+    ) => {
+        says(f): write!(f, "has another digest than n{member} at index {index}"),
+        hashed(sink): tagged_pair(sink, 58, member.0, index.0),
     }
 }
 

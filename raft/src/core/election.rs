@@ -49,7 +49,7 @@ impl Core {
         let candidate = asked.from.node;
         let free = self.hard.vote.is_none_or(|vote| vote == candidate);
         let seeks_votes_itself = matches!(self.role, Role::Candidate(_) | Role::Leader(_));
-        let granted = free && !seeks_votes_itself && self.is_up_to_date(last);
+        let granted = free && !seeks_votes_itself && self.is_up_to_date(last) && self.may_vote_as(asked.to.incarnation);
         #[cfg(feature = "mutants")]
         let granted = granted && self.knows_voters(candidate);
         if !granted {
@@ -80,7 +80,7 @@ impl Core {
         if self.config.bug == Some(crate::mutants::Mutant::E09) {
             return last.index >= self.log.last().index;
         }
-        last >= self.log.last()
+        last >= self.log.last() && self.is_fit_to_lead(last)
     }
 
     pub(super) fn postpone_election(&mut self, until: LocalTime) {

@@ -112,6 +112,7 @@ impl Core {
         let last = self.log.last().index;
         if first.id.index <= last {
             assert!(first.id.index > self.commit, "what contradicts the committed has been refused");
+            self.note_conflict(first.id.index, out);
             self.truncate(first.id.index.prev(), out);
         }
         let new = if known == 0 { entries } else { entries[known..].into() };
@@ -152,16 +153,20 @@ impl Core {
         if !self.follow(now, asked.from.node, out) {
             return;
         }
-        // The leader knows that the logs are equal up to here, perhaps from an earlier boot of this node.
-        let equal = commit.min(self.log.last().index);
-        self.follow_commit(commit, equal, out);
-        #[cfg(feature = "mutants")]
-        let equal = if self.config.bug == Some(crate::mutants::Mutant::L02) { LogIndex(0) } else { equal };
+        let (last, term) = (self.log.last(), self.hard.term);
         let Role::Follower(follower) = &mut self.role else {
             return;
         };
+        // The leader's word is not enough, because this disk may have lost what it had acknowledged. Only the leader makes entries of
+        // its term, so a log that ends in one is equal to the leader's. Otherwise only its appends of this boot have shown that.
+        let equal = if last.term == term { last.index } else { LogIndex(0) };
         (follower.tail, follower.round) = (follower.tail.max(equal), asked.round.max(follower.round));
         let tail = follower.tail;
+        self.follow_commit(commit, tail, out);
+        self.losses.acknowledged = self.losses.acknowledged.max(LogId { term, index: commit });
+        if commit > last.index {
+            self.know_own_past(LogId { term, index: commit }, out);
+        }
         // A node that forgot this term would follow an older leader, which could replace entries that are durable now.
         let term_is_durable = self.term_is_durable();
         #[cfg(feature = "mutants")]

@@ -23,6 +23,7 @@ pub mod inflight;
 mod interface;
 mod io;
 pub mod lease;
+mod losses;
 pub mod membership;
 pub mod mending;
 #[cfg(feature = "mutants")]
@@ -49,6 +50,7 @@ use self::follower_read::Asked;
 use self::handover::Handover;
 pub use self::interface::{Effect, Input, Output, Proposal, Proposals, RequestError, Restored};
 use self::io::Io;
+use self::losses::Losses;
 use self::membership::Members;
 use self::mending::Mending;
 use self::random::Random;
@@ -72,6 +74,9 @@ const ABSURD: u64 = 1 << 60;
 pub struct Core {
     config: Config,
     boot: BootNumber,
+    /// The `boot` in the envelopes of this node.
+    signature: BootNumber,
+    losses: Losses,
     /// The node grants no vote to others before this time.
     grants_from: LocalTime,
     /// The leader of an earlier term, and the time at which it was last heard. It may rely on this node for a while.
@@ -117,6 +122,8 @@ impl Core {
         let members = members.or_oldest(config.bug);
         Self {
             boot: boot.number,
+            signature: boot.number,
+            losses: Losses::default(),
             grants_from,
             heard_before: None,
             random,
@@ -318,6 +325,7 @@ impl Core {
             Body::HeartbeatAck { tail, matched } => self.on_heartbeat_ack(now, envelope, tail, matched, out),
             Body::RequestEntries { first } => self.on_request_entries(envelope, first, out),
             Body::Entries { first, lacks, entries } => self.on_entries(now, envelope, first, lacks, &entries, out),
+            Body::Greeting { .. } => {} // It was refused above.
         }
     }
 
@@ -439,7 +447,8 @@ impl Core {
     }
 
     fn send_as(&self, (from, to): (Peer, Peer), (session, round): (u32, u64), body: Body, after: IoId, out: &mut impl Output) {
-        let envelope = Envelope { cluster: self.config.cluster, from, to, term: self.hard.term, boot: self.boot, session, round };
+        let envelope =
+            Envelope { cluster: self.config.cluster, from, to, term: self.hard.term, boot: self.signature, session, round };
         out.push(Effect::Send { message: Message { envelope, body }, after });
     }
 }

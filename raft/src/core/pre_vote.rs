@@ -78,6 +78,7 @@ impl Core {
             && self.members.may_need(node, self.commit)
             && !self.disk_forbids_campaign(now)
             && !self.lacks_state()
+            && !self.awaits_entries()
             && (!self.log.is_damaged() || self.seeks_in_vain() && !self.log.has_lost_members())
     }
 
@@ -114,7 +115,7 @@ impl Core {
     /// Decides whether the node would vote in the proposed term.
     #[cold]
     pub(super) fn on_request_pre_vote(&self, asked: Envelope, proposed: Term, last: LogId, out: &mut impl Output) {
-        let granted = proposed > self.hard.term && self.is_up_to_date(last);
+        let granted = proposed > self.hard.term && self.is_up_to_date(last) && self.may_vote_as(asked.to.incarnation);
         #[cfg(feature = "mutants")]
         let granted = granted && self.knows_voters(asked.from.node);
         self.answer(asked, Body::PreVote { proposed, granted }, IoId::NOTHING, out);
@@ -136,6 +137,7 @@ impl Core {
         if let Role::PreCandidate(asker) = &self.role
             && quorum::elects(self.membership(), &asker.granted)
             && !self.disk_forbids_campaign(now)
+            && !self.awaits_entries()
         {
             self.campaign(now, false, out);
         }

@@ -316,6 +316,7 @@ impl<S: StateMachine> Running<S> {
             _ => None,
         };
         out.observe(Observation::Applied { index: id.index, digest, command });
+        self.digests.applied(id.index, digest, |alarm| out.observe(alarm));
         if let Some(limit) = began {
             out.observe(Observation::LimitBound { limit });
         }

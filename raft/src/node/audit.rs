@@ -148,7 +148,7 @@ impl<S: StateMachine> Node<S> {
                 Owner::Snapshot(_) => snapshots += 1,
                 Owner::PartOfSnapshot(_) => parts += 1,
                 Owner::Unfinished(_) | Owner::UnfinishedSnapshot(_) | Owner::SnapshotAside(_) => unfinished += 1,
-                Owner::Reserve | Owner::Foreign | Owner::Hidden | Owner::Unknown => {}
+                Owner::Reserve | Owner::Identity | Owner::Foreign | Owner::Hidden | Owner::Unknown => {}
             }
         }
         let kinds = [

@@ -12,6 +12,7 @@ mod audit;
 mod booting;
 mod compaction;
 mod draft;
+mod identity;
 mod intake;
 mod log_time;
 #[cfg(feature = "mutants")]
@@ -49,6 +50,7 @@ pub use self::applying::{Job, duration_ns};
 #[doc(hidden)]
 pub use self::audit::Backlog;
 use self::booting::{Booting, Next, fits, may_get_another};
+use self::identity::{Digests, Identity, Opening};
 use self::log_time::{NOBODY, Written};
 use self::outbox::Outbox;
 use self::releases::Lacking;
@@ -79,16 +81,22 @@ pub struct Node<S: StateMachine> {
     answerable: Option<Vec<(RequestId, Bytes)>>,
     pace: Pace,
     lacking: Lacking,
+    /// Set as soon as this start is noted on the disk.
+    identity: Option<Box<Identity>>,
 }
 
 #[derive(Clone, Debug)]
 enum NodePhase<S> {
     /// The disk is being read; the node takes no part yet.
     Recovering,
+    /// The log was read, and this start is being noted in the identity files.
+    Opening(Box<Opening>),
     /// The log was read, and the state machine is being restored from a snapshot.
     Restoring(Box<Booting<S>>),
     /// The node takes part.
     Running(Box<Running<S>>),
+    /// Another member has refused this folder. The node notes that on its disk, and then halts.
+    Refused,
     /// The disk failed, or its content is unusable. Only a new boot can help.
     Halted(Option<Box<StoreError>>),
 }
@@ -101,6 +109,7 @@ struct Running<S> {
     waiting: Waiting,
     snapshots: Snapshots<S>,
     written: Written,
+    digests: Digests,
     /// The number of times that each limit of this module has bound.
     bound: Bound,
     forwards_max: usize,
@@ -116,7 +125,16 @@ impl<S: StateMachine> Process for Node<S> {
     fn boot(config: NodeConfig<S>, boot: Boot, out: &mut Effects<Self>) -> Self {
         let store = Wal::boot(Options::from(&config.raft), boot.number, out);
         let pace = Pace::of(&config.raft);
-        Self { config, boot, store, phase: NodePhase::Recovering, answerable: None, pace, lacking: Lacking::default() }
+        Self {
+            config,
+            boot,
+            store,
+            phase: NodePhase::Recovering,
+            answerable: None,
+            pace,
+            lacking: Lacking::default(),
+            identity: None,
+        }
     }
 
     /// Always inlined, like the core's dispatch and its step. The caller knows the kind of input, so no message is
@@ -141,10 +159,15 @@ impl<S: StateMachine> Process for Node<S> {
                 };
             }
             Input::Timer => {
+                self.keep_in_touch(now, out);
                 self.work_until(now, out);
                 self.step(now, core::Input::Timer, out);
             }
-            Input::Message { from, message } => self.step(now, core::Input::Message { from, message }, out),
+            Input::Message { from, message } => {
+                if self.admits(now, from, &message, out) {
+                    self.step(now, core::Input::Message { from, message }, out);
+                }
+            }
             Input::Request { id, request } => self.on_request(now, id, request, out),
             Input::Requests(requests) => self.on_requests(now, requests, out),
         }
@@ -157,7 +180,11 @@ impl<S: StateMachine> Process for Node<S> {
     fn deadline(&self) -> Option<LocalTime> {
         match &self.phase {
             NodePhase::Running(running) => Some(running.core.deadline().min(running.seat.due())),
-            NodePhase::Recovering | NodePhase::Restoring(_) | NodePhase::Halted(_) => None,
+            NodePhase::Recovering
+            | NodePhase::Opening(_)
+            | NodePhase::Refused
+            | NodePhase::Restoring(_)
+            | NodePhase::Halted(_) => None,
         }
     }
 }
@@ -192,7 +219,11 @@ impl<S: StateMachine> Node<S> {
     pub fn store_error(&self) -> Option<&StoreError> {
         match &self.phase {
             NodePhase::Halted(error) => error.as_deref(),
-            NodePhase::Recovering | NodePhase::Restoring(_) | NodePhase::Running(_) => None,
+            NodePhase::Recovering
+            | NodePhase::Opening(_)
+            | NodePhase::Refused
+            | NodePhase::Restoring(_)
+            | NodePhase::Running(_) => None,
         }
     }
 
@@ -227,20 +258,26 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    /// Returns whether a disk operation reads or writes a snapshot, and need not wait for those of the log.
+    /// Returns whether a disk operation reads or writes a snapshot or an identity file, and need not wait for those of the log.
     #[must_use]
     pub fn is_of_snapshot(&self, op: OpId) -> bool {
         match &self.phase {
             NodePhase::Restoring(booting) => booting.is_under_way(op),
-            NodePhase::Running(running) => running.snapshots.is_under_way(op),
-            NodePhase::Recovering | NodePhase::Halted(_) => false,
+            NodePhase::Running(running) => {
+                running.snapshots.is_under_way(op) || self.identity.as_ref().is_some_and(|identity| identity.is_writing(op))
+            }
+            NodePhase::Recovering | NodePhase::Opening(_) | NodePhase::Refused | NodePhase::Halted(_) => false,
         }
     }
 
     fn running(&self) -> Option<&Running<S>> {
         match &self.phase {
             NodePhase::Running(running) => Some(running),
-            NodePhase::Recovering | NodePhase::Restoring(_) | NodePhase::Halted(_) => None,
+            NodePhase::Recovering
+            | NodePhase::Opening(_)
+            | NodePhase::Refused
+            | NodePhase::Restoring(_)
+            | NodePhase::Halted(_) => None,
         }
     }
 
@@ -258,11 +295,7 @@ impl<S: StateMachine> Node<S> {
             None if self.running().is_some_and(|running| running.snapshots.has_work()) => self.follow_up(now, out),
             None => {}
             Some(StoreEvent::Recovered(recovered)) => {
-                if let Some(restored) = persisted::restore(&self.config, &recovered.log) {
-                    return self.start_running(now, recovered, &[], Some(restored), out);
-                }
-                let next = Booting::begin(recovered, Vec::new(), &mut self.store, out);
-                self.boot_on(now, next, out);
+                self.phase = NodePhase::Opening(Box::new(Opening::begin(recovered, &mut self.store, out)));
             }
             Some(StoreEvent::Durable(id)) => self.on_durable(now, id, out),
             Some(StoreEvent::Fetched(entries)) => self.step(now, core::Input::Fetched(entries), out),
@@ -283,6 +316,9 @@ impl<S: StateMachine> Node<S> {
     fn take_beside(&mut self, now: LocalTime, op: OpId, result: &Result<DiskReply, DiskError>, out: &mut Effects<Self>) -> bool {
         if let failed @ Some(_) = self.store.note_end(op, result, out) {
             self.on_store_event(now, failed, out);
+            return true;
+        }
+        if self.identity_done(now, op, result, out) {
             return true;
         }
         match &mut self.phase {
@@ -306,8 +342,17 @@ impl<S: StateMachine> Node<S> {
                 self.follow_up(now, out);
                 true
             }
-            NodePhase::Recovering | NodePhase::Halted(_) => false,
+            NodePhase::Recovering | NodePhase::Opening(_) | NodePhase::Refused | NodePhase::Halted(_) => false,
         }
+    }
+
+    /// Restores the state machine for a log that was read.
+    fn restore(&mut self, now: LocalTime, recovered: Recovered, out: &mut Effects<Self>) {
+        if let Some(restored) = persisted::restore(&self.config, &recovered.log) {
+            return self.start_running(now, recovered, &[], Some(restored), out);
+        }
+        let next = Booting::begin(recovered, Vec::new(), &mut self.store, out);
+        self.boot_on(now, next, out);
     }
 
     fn boot_on(&mut self, now: LocalTime, next: Next<S>, out: &mut Effects<Self>) {
@@ -360,6 +405,7 @@ impl<S: StateMachine> Node<S> {
         let applier =
             applier.map_or_else(|| Applier::new(self.config.machine.fresh(), &self.config.raft.limits), |applier| *applier);
         let mut core = Core::new(self.config.raft.clone(), boot, core::Restored { hard_state, log });
+        self.identity.iter().for_each(|identity| core.sign_with(identity.tag()));
         core.take_parts_ahead(arriving::room_bytes(&self.config.raft.limits));
         self.phase = NodePhase::Running(Box::new(Running {
             core,
@@ -368,6 +414,7 @@ impl<S: StateMachine> Node<S> {
             outbox: Outbox::default(),
             waiting: Waiting::default(),
             written: Written::default(),
+            digests: Digests::default(),
             bound: Bound::default(),
             forwards_max: self.config.raft.limits.forwards_max as usize,
         }));
@@ -377,6 +424,7 @@ impl<S: StateMachine> Node<S> {
             let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
             core.lack_state(&header, &mut EffectSink { store: &mut self.store, outbox, waiting, snapshots, out });
         }
+        self.keep_in_touch(now, out);
     }
 
     /// Runs one step of the core and everything that follows from it.
@@ -457,7 +505,10 @@ impl<S: StateMachine> core::Output for EffectSink<'_, S> {
             core::Effect::SnapshotDamaged { last } => self.snapshots.replace(last),
             core::Effect::SnapshotWanted { covering } => self.snapshots.schedule.take_by(covering),
             core::Effect::KeepPart { asked, part } => self.snapshots.receive(&asked, *part),
-            core::Effect::Proposed { ticket: NOBODY, .. } | core::Effect::Refused { ticket: NOBODY, .. } => {}
+            core::Effect::Proposed { ticket: NOBODY, .. }
+            | core::Effect::Refused { ticket: NOBODY, .. }
+            | core::Effect::ChangeRefused { ticket: NOBODY, .. }
+            | core::Effect::Abandoned { ticket: NOBODY } => {}
             core::Effect::Proposed { ticket, id } => self.waiting.add_proposal(id, ticket),
             core::Effect::Forwarded { ticket } => self.waiting.add_forward(ticket),
             core::Effect::ReadReady { ticket, index } => self.waiting.confirm_query(ticket, index),

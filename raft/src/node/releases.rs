@@ -24,6 +24,14 @@ pub(super) struct Lacking {
     witnesses: Vec<NodeId>,
     /// The nodes that were met; `None` if the driver does not tell of all meetings.
     pub(super) met: Option<BTreeSet<NodeId>>,
+    /// Members that do not greet.
+    pub(super) greetings: Vec<NodeId>,
+}
+
+impl Lacking {
+    pub(super) fn note_greetings(&mut self, member: NodeId, greets: bool) {
+        note(&mut self.greetings, member, greets);
+    }
 }
 
 fn note(lacking: &mut Vec<NodeId>, member: NodeId, is_able: bool) {

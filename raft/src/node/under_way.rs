@@ -42,7 +42,7 @@ impl<S: StateMachine> Node<S> {
     #[must_use]
     pub fn snapshots_under_way(&self) -> Vec<UnderWay> {
         match &self.phase {
-            NodePhase::Recovering | NodePhase::Halted(_) => Vec::new(),
+            NodePhase::Recovering | NodePhase::Opening(_) | NodePhase::Refused | NodePhase::Halted(_) => Vec::new(),
             NodePhase::Restoring(booting) => vec![booting.under_way()],
             NodePhase::Running(running) => {
                 let snapshots = &running.snapshots;

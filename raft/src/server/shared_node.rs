@@ -17,7 +17,7 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Notify, Semaphore, mpsc};
 
 use super::answers::{Answer, ReplyTo, Room};
-use super::codec::{KINDS_AT_FIRST, KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_WITNESSES};
+use super::codec::{KINDS_AT_FIRST, KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_GREETINGS, KINDS_WITH_WITNESSES};
 use super::env::{AboutDisk, Env};
 use super::halted::Halted;
 use super::lanes::Lanes;
@@ -74,8 +74,9 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
 /// Disk operations, and the environment that carries them out.
 pub(super) type DiskQueue<E> = (E, mpsc::Receiver<(OpId, DiskOp)>);
 
-/// The most operations that a node has under way for its snapshots: two writes, and a read for a follower.
-const SNAPSHOT_OPS: usize = 3;
+/// The most operations that a node has under way beside its log: two writes of snapshots, a read for a follower, and a write
+/// of an identity file.
+const SNAPSHOT_OPS: usize = 4;
 
 pub(super) struct NodeState<S: StateMachine> {
     pub(super) node: Node<S>,
@@ -233,11 +234,16 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
     /// Notes which kinds of messages a peer knows.
     pub(super) fn meet(&self, peer: NodeId, kinds: u64) {
-        let node = &mut self.state().node;
+        let (state, now) = (&mut *self.state(), self.env.now());
+        let node = &mut state.node;
         node.meet(peer, kinds > KINDS_AT_FIRST);
         node.meet_changes(peer, kinds >= KINDS_WITH_CHANGES);
         node.meet_details(peer, kinds >= KINDS_WITH_DETAILS);
         node.meet_witnesses(peer, kinds >= KINDS_WITH_WITNESSES);
+        if state.halted.is_none() {
+            node.meet_greetings(now, peer, kinds >= KINDS_WITH_GREETINGS, &mut state.effects);
+            self.carry_out(now, state);
+        }
     }
 
     /// Tells the tap that the connection to a peer is closed because nothing came over it.

@@ -76,7 +76,8 @@ pub enum StoreError {
     /// There is no log, and the options do not allow a new one.
     #[error(
         "found no log, expected that of node {} (incarnation {}) of cluster {cluster}: \
-         a member that lost its log must not vote again; where a new member begins, say `initialize`",
+         is this the right folder, and is its volume mounted? If the log is lost, the member must not vote as before: \
+         send `Change::renewed` to the leader, and start the member in its new incarnation",
         me.node, me.incarnation
     )]
     NoLog {

@@ -40,7 +40,12 @@ pub enum Owner {
     Unknown,
     /// A whole snapshot that a boot was renaming.
     SnapshotAside(LogId),
+    /// One of the two files in which a node keeps its identity and its memory of the other members. The log does not need them.
+    Identity,
 }
+
+/// The names of the identity files. They contain no number, so that older releases take them for foreign files and still start.
+pub const IDENTITY_NAMES: [&str; 2] = ["identity-a", "identity-b"];
 
 impl Owner {
     /// Finds the owner by the file's name.
@@ -70,6 +75,9 @@ impl Owner {
         }
         if let Some(last) = snapshot::parse_part(file) {
             return Self::PartOfSnapshot(last);
+        }
+        if IDENTITY_NAMES.contains(&&*file.0) {
+            return Self::Identity;
         }
         match (file.0.starts_with('.'), resembles_segment(&file.0), is_of_a_release(&file.0)) {
             (true, true, _) => Self::Hidden,

@@ -39,20 +39,27 @@ impl Group {
     pub fn deliver(&mut self) {
         for _ in 0..1_000 {
             self.members.iter_mut().zip(&self.is_down).filter(|(_, down)| !**down).for_each(|(member, _)| member.disk_works());
-            let sent: Vec<Message> = self.members.iter_mut().flat_map(|member| member.sent.drain(..)).collect();
-            if sent.is_empty() {
+            if !self.pass_on() {
                 return;
-            }
-            for message in sent {
-                let [from, to] =
-                    [message.envelope.from, message.envelope.to].map(|peer| usize::try_from(peer.node.0).expect("a few") - 1);
-                if !self.is_down[from] && !self.is_down[to] && (self.hears)(&message.body) && !(self.loses)(&message) {
-                    let from = message.envelope.from.node;
-                    self.members[to].input(Input::Message { from, message });
-                }
             }
         }
         panic!("they talk for ever");
+    }
+
+    /// Delivers the messages that wait; false if there are none.
+    fn pass_on(&mut self) -> bool {
+        let sent: Vec<Message> = self.members.iter_mut().flat_map(|member| member.sent.drain(..)).collect();
+        let has_sent = !sent.is_empty();
+        for message in sent {
+            let [from, to] =
+                [message.envelope.from, message.envelope.to].map(|peer| usize::try_from(peer.node.0).expect("a few") - 1);
+            let is_up = |at: usize| self.is_down.get(at) == Some(&false);
+            if is_up(from) && is_up(to) && (self.hears)(&message.body) && !(self.loses)(&message) {
+                let from = message.envelope.from.node;
+                self.members[to].input(Input::Message { from, message });
+            }
+        }
+        has_sent
     }
 
     /// Lets time pass up to the next timer.
@@ -85,6 +92,7 @@ impl Group {
 
     /// Lets this member lead.
     pub fn lead(&mut self, at: usize) {
+        self.greet();
         self.wake(at);
         assert_eq!(self.leader(1), Some(at));
     }
@@ -95,8 +103,22 @@ impl Group {
     }
 
     pub fn restart(&mut self, at: usize) {
-        self.members[at].restart();
         self.members[at].sent.clear();
+        self.members[at].restart();
+        self.greet();
+    }
+
+    /// Delivers the greetings that wait, and their answers, but no other message.
+    pub fn greet(&mut self) {
+        let is_greeting = |message: &Message| matches!(message.body, Body::Greeting { .. });
+        let others: Vec<_> = self.members.iter_mut().map(|member| member.sent.drain(..).partition(is_greeting)).collect();
+        let mut kept = Vec::new();
+        for (member, (greetings, others)) in self.members.iter_mut().zip(others) {
+            member.sent = greetings;
+            kept.push(others);
+        }
+        while self.pass_on() {}
+        self.members.iter_mut().zip(kept).for_each(|(member, others)| member.sent = others);
     }
 
     pub fn lost(&self, at: usize) -> Vec<u64> {

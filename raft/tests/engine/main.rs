@@ -21,6 +21,7 @@ mod member;
 
 mod applying;
 
+mod identity;
 mod jobs;
 
 mod log_time;

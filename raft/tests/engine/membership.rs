@@ -104,6 +104,10 @@ fn a_distant_member_gets_its_vote_under_steady_writes() {
     group.members[0].ask(9, Request::Change(Change::default().voter(node(4))));
     let (mut there, mut back) = (Vec::new(), Vec::new());
     for sequence in 2..40 {
+        // The first append is dropped, because the two have not greeted each other. Heartbeats make up for it.
+        if sequence % 5 == 0 {
+            group.members[0].tick();
+        }
         group.members[0].ask(2, command(SessionId(2), sequence, b"-"));
         there.extend(group.members[0].sent.iter().filter(|message| message.envelope.to.node == node(4)).cloned());
         group.deliver();

@@ -14,7 +14,7 @@ use crate::member::Member;
 
 /// Delivers a message in the term, session and round of the last one that went to its sender.
 fn hear(member: &mut Member<Kv>, from: u64, body: Body) {
-    let to_sender = member.sent.iter().rev().find(|sent| sent.envelope.to.node == NodeId(from));
+    let to_sender = member.sent.iter().rev().find(|sent| sent.envelope.to.node == NodeId(from) && sent.body.kind() != "greeting");
     let asked = to_sender.expect("it was asked").envelope;
     let envelope = Envelope { from: asked.to, to: asked.from, ..asked };
     member.input(Input::Message { from: NodeId(from), message: Message { envelope, body } });

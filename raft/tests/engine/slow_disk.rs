@@ -41,6 +41,7 @@ fn each_step_towards_a_new_segment_shows_that_the_disk_works() {
     let (mut member, mut steps) = (leader(), 0);
     while member.node.applied() < LogIndex(3) {
         assert!(!stalls(&mut member), "after {steps} steps");
+        member.disk.retain(|(op, _)| !member.node.is_of_snapshot(*op));
         assert!(member.disk_works_once());
         steps += 1;
     }

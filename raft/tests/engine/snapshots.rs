@@ -247,7 +247,7 @@ fn a_follower_whose_only_snapshot_is_damaged_gets_another_one() {
             member.tick();
             member.disk_works();
         }
-        assert!(member.sent.is_empty(), "it does not campaign");
+        assert!(member.sent.iter().all(|sent| sent.body.kind() == "greeting"), "it does not campaign");
     }
     let core = member.node.core().expect("it runs");
     assert_eq!((core.log().last(), core.commit_index(), core.membership().voters().len()), (last, last.index, 3));

@@ -87,8 +87,9 @@ impl DriverLimits {
     }
 }
 
-/// The kinds of messages of each older release. They have added snapshots, changes of the members, handovers, and reads at followers.
-pub(crate) const OLDER_KINDS: [u64; 5] = [KINDS_AT_FIRST, 21, KINDS_WITH_CHANGES, 25, 27];
+/// The kinds of messages of each older release. They have added snapshots, changes of the members, handovers, reads at followers,
+/// and witnesses.
+pub(crate) const OLDER_KINDS: [u64; 6] = [KINDS_AT_FIRST, 21, KINDS_WITH_CHANGES, 25, 27, 28];
 
 /// The port on which every node listens.
 const PORT: u16 = 7000;

@@ -26,7 +26,7 @@ pub use receiver::{Heard, Incoming, Receiver};
 
 pub use super::wire::{KINDS, KINDS_AT_FIRST};
 #[doc(hidden)]
-pub use super::wire::{KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_WITNESSES};
+pub use super::wire::{KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_GREETINGS, KINDS_WITH_WITNESSES};
 
 use crate::config::{self, ConfigError};
 use crate::entry::Payload;

@@ -271,7 +271,7 @@ fn check_unused(folder: &Path, log: &Path) -> Result<(), OpenError> {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
         found => found.map_err(failed(log, "listed"))?,
     };
-    match found.into_iter().find(|(file, _)| &*file.0 != PROBE && Owner::of(file) != Owner::Foreign) {
+    match found.into_iter().find(|(file, _)| &*file.0 != PROBE && !matches!(Owner::of(file), Owner::Foreign | Owner::Identity)) {
         Some((file, _)) => Err(OpenError::BootMissing { path: folder.join(BOOT), log: file.to_string() }),
         None => Ok(()),
     }

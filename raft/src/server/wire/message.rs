@@ -9,6 +9,7 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use crate::entry::{Entries, Entry, Payload};
+use crate::greeting::Greeting;
 use crate::membership::{Configuration, ConfigurationError, Detail, Details, is_address};
 use crate::message::{Body, Envelope, Message, SnapshotPart};
 use crate::types::{BootNumber, ClusterId, Incarnation, LogId, LogIndex, NodeId, Peer, Term};
@@ -29,7 +30,10 @@ pub const ENVELOPE_BYTES: u64 = 256;
 
 /// The kinds of messages that this release knows: the highest tag of a kind. Members tell it each other, and send nothing that
 /// the other side does not know.
-pub const KINDS: u64 = 28;
+pub const KINDS: u64 = 29;
+
+/// The kinds of the first release whose members greet each other.
+pub const KINDS_WITH_GREETINGS: u64 = 29;
 
 /// The kinds of the first release that knows witnesses.
 pub const KINDS_WITH_WITNESSES: u64 = 28;
@@ -140,7 +144,7 @@ const fn is_same(list: &str, with_separator: &str) -> bool {
 }
 
 said! {
-    "10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28";
+    "10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29";
 
     tag "10" Append(AppendMirror, message) {
         Body::Append { prev, entries, commit } => AppendMirror {
@@ -304,6 +308,16 @@ said! {
             last: present("message.snapshot_room.last", last)?
                 .read(["message.snapshot_room.last.term", "message.snapshot_room.last.index"])?,
             bytes: present("message.snapshot_room.bytes", bytes)?,
+        },
+    }
+
+    /// The bytes of [`Greeting::encode`].
+    tag "29" Greeting(Bytes, bytes = "bytes") {
+        Body::Greeting { greeting } => greeting.encode(),
+        bytes => Self::Greeting {
+            greeting: Greeting::decode(bytes.clone())
+                .ok_or_else(|| invalid("message.greeting", bytes.len() as u64, "as many bytes as a whole greeting has"))?
+                .into(),
         },
     }
 }

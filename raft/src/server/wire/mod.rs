@@ -31,7 +31,7 @@ use thiserror::Error;
 pub use hello::Hello;
 pub use message::{
     ENTRIES_MAX, ENTRY_BYTES, ENVELOPE_BYTES, KINDS, KINDS_AT_FIRST, KINDS_WITH_CHANGES, KINDS_WITH_DETAILS,
-    KINDS_WITH_WITNESSES, MEMBERS_MAX,
+    KINDS_WITH_GREETINGS, KINDS_WITH_WITNESSES, MEMBERS_MAX,
 };
 
 pub(super) use client::{ReplyMirror, RequestMirror};

@@ -54,7 +54,7 @@ impl Folder {
                 Owner::Unfinished(_) | Owner::Reserve | Owner::UnfinishedSnapshot(_) | Owner::SnapshotAside(_) => {
                     folder.unfinished.push((file.clone(), *bytes))
                 }
-                Owner::Foreign => {}
+                Owner::Foreign | Owner::Identity => {}
                 Owner::Hidden => without_log = Some(file),
                 Owner::Unknown => return Err(StoreError::UnknownFile { file: file.clone() }),
             }

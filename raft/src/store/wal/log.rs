@@ -147,6 +147,12 @@ impl Log {
         self.cursor.offset
     }
 
+    /// The number of durable batches since the log began. Frames are numbered from 1.
+    pub(super) const fn batches(&self) -> u64 {
+        let is_open = matches!(self.task, Some(Task::Batch { .. } | Task::Chore { then: Then::Fail(_), .. }));
+        self.cursor.sequence.saturating_sub(1 + is_open as u64)
+    }
+
     /// The last purged index and the last index, after all written frames.
     pub(super) const fn written_entries(&self) -> (LogIndex, LogIndex) {
         (self.written.purged.index, self.written.last)

@@ -247,6 +247,11 @@ impl Wal {
         if let WalState::Open(log) = &self.state { log.end() } else { 0 }
     }
 
+    /// The number of durable batches since the log began; 0 before it is recovered.
+    pub(crate) fn batches(&self) -> u64 {
+        if let WalState::Open(log) = &self.state { log.batches() } else { 0 }
+    }
+
     /// Number of segments in the log; 0 before it is recovered.
     #[must_use]
     pub fn segments(&self) -> usize {

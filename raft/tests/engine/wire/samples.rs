@@ -7,6 +7,7 @@ use proptest::collection::{btree_set, vec};
 use proptest::prelude::*;
 use squall_raft::core::handover::HandoverError;
 use squall_raft::entry::{Entry, Payload};
+use squall_raft::greeting::Greeting;
 use squall_raft::membership::{Change, ChangeError, Configuration};
 use squall_raft::message::{Body, Envelope, Message, SnapshotPart};
 use squall_raft::node::request::{Refused, Reply, Request};
@@ -50,7 +51,7 @@ fn hello(from: Option<Peer>, boot: u32) -> Hello {
     Hello { cluster: ENVELOPE.cluster, from, to: NodeId(2), boot: BootNumber(boot) }
 }
 
-fn bodies() -> [(&'static str, &'static str, Body); 24] {
+fn bodies() -> [(&'static str, &'static str, Body); 25] {
     let three = Configuration::of_voters([1, 2, 3].map(NodeId)).expect("three voters");
     let joint = Configuration::from_parts([1, 2].map(NodeId), [2, 3].map(NodeId), [4].map(NodeId)).expect("each once");
     let entry = |term, index, payload| Entry { id: LogId::new(term, index), payload };
@@ -84,6 +85,7 @@ fn bodies() -> [(&'static str, &'static str, Body); 24] {
         ("snapshot", "A leader sends a part of a snapshot.", Body::Snapshot { part }),
         ("snapshot-ack", "The next part, please.", Body::SnapshotAck { last, offset: 316, damaged: false }),
         ("snapshot-room", "It takes more parts meanwhile.", Body::SnapshotRoom { last, bytes: 3 << 20 }),
+        ("greeting", "A member answers a folder that it refuses.", greeting()),
         ("take-over", "The leader hands over.", Body::TakeOver {}),
         ("request-handed-vote", "A candidate asks for votes that its leader has handed over.", Body::RequestHandedVote { last }),
         ("request-read-index", "A follower wants to answer reads.", Body::RequestReadIndex { number: 1 << 32 | 9 }),
@@ -242,6 +244,7 @@ fn body() -> impl Strategy<Value = Body> {
         (log_id(), number()).prop_map(|(last, bytes)| Body::SnapshotRoom { last, bytes }),
         log_id().prop_map(|first| Body::RequestEntries { first }),
         Just(Body::TakeOver {}),
+        Just(greeting()),
         (any::<u64>(), 1..u64::MAX).prop_map(|(number, index)| Body::ReadIndex { number, index: LogIndex(index) }),
         any::<u64>().prop_map(|number| Body::RequestReadIndex { number }),
         log_id().prop_map(|last| Body::RequestHandedVote { last }),
@@ -306,4 +309,12 @@ fn reply() -> impl Strategy<Value = Reply> {
         prop::option::of(number()).prop_map(|leader| Reply::Refused(Refused::NotLeader { leader: leader.map(NodeId) })),
         prop::sample::select(fixed.to_vec()),
     ]
+}
+
+/// The content of a greeting is private, so it is made from its bytes.
+fn greeting() -> Body {
+    let history = [9, 0, 1, 3, 0x81, 0x80, 0x80, 0x80, 0x08, 5];
+    let founding = [[1, 24, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0].as_slice(), &[0; 5], &1_u64.to_le_bytes()].concat();
+    let bytes = [&[2][..], &history, &[7, 6, 42], &founding, &[1, 41, 99], &[1, 4, 2, 0, 0, 0]].concat();
+    Body::Greeting { greeting: Greeting::decode(bytes.into()).expect("a greeting").into() }
 }

@@ -252,6 +252,7 @@ pub(super) fn survey(place: &Place, mut told: impl FnMut(&str, &Frame) -> io::Re
                     if is_whole { "snapshot" } else { "damaged_snapshot" }
                 }
                 Owner::Reserve => "reserve",
+                Owner::Identity => "identity",
                 Owner::Foreign | Owner::Hidden => "foreign",
                 _ => "unknown",
             };

@@ -88,6 +88,14 @@ impl Judge {
         if let Some(taken) = self.taken.take() {
             self.claimed(taken.at.0, taken.at.1, Some(taken.handled()));
         }
+        if self.admissions.hears(node, from, message) {
+            self.heard((at_ns, number), node, from, message);
+        }
+    }
+
+    /// Notes a message of a start that the node hears.
+    #[inline]
+    pub(super) fn heard(&mut self, (at_ns, number): (u64, u64), node: u64, from: u64, message: &Message) {
         // A node with another disk does not hear what was meant for it before.
         let is_meant = self.lives.get(super::position(node)).is_none_or(|life| message.envelope.to.incarnation >= *life);
         if let Some(view) = self.cluster.get(node).filter(|view| view.running && is_meant) {
@@ -98,9 +106,10 @@ impl Judge {
             self.compaction.took(node, message);
             self.shipments.took(node, from, message);
             self.tails.took(node, message);
-            let boot = u64::from(message.envelope.boot.0);
-            if self.boots.get(super::position(from)) == Some(&boot) {
-                self.releases.took(node, from, boot);
+            if let Some(boot) =
+                self.boots.get(super::position(from)).filter(|_| self.admissions.is_of_present_start(from, message))
+            {
+                self.releases.took(node, from, *boot);
             }
             if view.role != RoleKind::Leader && self.violation.is_none() {
                 self.violation = self.obligations.follows(node);

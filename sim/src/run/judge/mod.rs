@@ -3,6 +3,7 @@
 //! It translates the events of a world into the neutral vocabulary of the checkers. It never stops a run: it keeps a violation
 //! as a value until the run asks for it. Not here: the end of a run, and client histories ([`crate::run::phases::finish`]).
 
+mod admissions;
 mod changes;
 mod claims;
 pub mod cluster;
@@ -50,6 +51,7 @@ use crate::arena::{Watch, is_patient};
 use crate::clock::RATE_PPM_TRUE;
 use crate::disk::{Disk, DiskFault};
 use crate::plan::Plan;
+use crate::run::judge::admissions::Admissions;
 use crate::run::judge::changes::Changes;
 use crate::run::judge::claims::Taken;
 use crate::run::judge::cluster::Cluster;
@@ -128,6 +130,7 @@ pub struct Judge {
     sessions: Sessions,
     shipments: Shipments,
     starts: Starts,
+    admissions: Admissions,
     tails: Tails,
     quorums: Quorums,
     stability: Stability,
@@ -177,6 +180,7 @@ impl Judge {
             sessions: Sessions::default(),
             shipments: Shipments::default(),
             starts: Starts::default(),
+            admissions: Admissions::default(),
             tails: Tails::default(),
             damage: Damage::default(),
             quorums: Quorums::new(plan),
@@ -285,6 +289,7 @@ impl Judge {
         self.disks.replaced(node);
         self.checker.begin_anew(node);
         self.reads.begin_anew(node);
+        self.tails.restarted(node);
         if let Some(shadow) = self.shadows.get_mut(position(node)) {
             *shadow = ShadowLog::new(node);
         }
@@ -329,6 +334,10 @@ impl Judge {
         let term = message.envelope.term.0;
         self.marks.sent(node, to, message, is_lost);
         self.speaks_as(node, message);
+        self.admissions.sent(node, message);
+        if matches!(message.body, Body::Greeting { .. }) {
+            return;
+        }
         match message.body.promise() {
             Promise::Vote => self.see(at_ns, number, &Seen::VoteSent { node, term, candidate: message.envelope.to.node.0 }),
             Promise::OwnVote => self.see(at_ns, number, &Seen::VoteSent { node, term, candidate: node }),
@@ -441,6 +450,7 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
             WorldEvent::Booted { node, boot } => {
                 self.disks.booted(node.0);
                 self.starts.booted(node.0);
+                self.admissions.booted(node.0);
                 self.releases.forget(node.0);
                 self.cluster.set_up(node.0, true);
                 if let Some(number) = self.boots.get_mut(position(node.0)) {

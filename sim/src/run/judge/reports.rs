@@ -42,7 +42,6 @@ impl Judge {
                     self.checked(|judge| {
                         judge.stability.restarted(at_ns, node);
                         judge.elections.restarted(at_ns, node);
-                        judge.tails.restarted(node);
                     });
                 }
                 self.cluster.came_up(node, term.0);
@@ -225,6 +224,27 @@ impl Judge {
                 judge.marks.hit_if(mark == Mark::RestoredFromSnapshot || judge.disks.is_broken(node), mark);
                 judge.see(at_ns, number, &Seen::Apply { node, index: index.0, digest });
             }),
+            Observation::Admitted { member, start } => self.checked(|judge| {
+                if let Some(message) = judge.admissions.admitted(node, member.0, start) {
+                    judge.heard((at_ns, number), node, member.0, &message);
+                }
+            }),
+            Observation::EntriesLost { .. } => self.checked(|judge| {
+                // The earlier process of a renewed member may have answered for its empty folder.
+                if !judge.disks.may_have_spoilt_data() && !judge.has_regrouped {
+                    judge.found(broken(Property::Recoverability, node, "reports lost entries, and no disk has spoilt any data"));
+                }
+            }),
+            Observation::ReplicasDiffer { .. } => self.checked(|judge| {
+                judge.found(broken(Property::StateMachineSafety, node, "reports a replica that differs"));
+            }),
+            // A halt is judged when it happens. The others are warnings for operators.
+            Observation::MemberRefused { .. }
+            | Observation::FolderRefused { .. }
+            | Observation::FirstMembersKept
+            | Observation::FoundingTakenOver { .. }
+            | Observation::OtherFirstMembers { .. }
+            | Observation::RenewalMissing { .. } => {}
             other => unreachable!("found {other:?}, expected an observation that the judge knows"),
         }
     }

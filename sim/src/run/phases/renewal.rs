@@ -62,8 +62,10 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
                         id,
                         mix(self.plan.seed, node, self.arena.now(), 0, 0),
                     );
-                    for leader in leaders {
-                        let request = Request::Change(change.clone());
+                    // A late copy of the order must not renew the member again, because its new folder would halt.
+                    let orders = members.iter().flat_map(|members| leaders.iter().map(move |leader| (*leader, members)));
+                    for (leader, members) in orders {
+                        let request = Request::Change(change.clone().only_if(members.clone()));
                         let both = &mut Both::of(&mut self.judge, observer);
                         self.arena.request(ClientId(0), RequestHandle(0), leader, request, both);
                     }

@@ -12,9 +12,11 @@ use squall_checkers::violation::{Property, Verdict, Violation};
 use squall_raft::applier::StateMachine;
 use squall_raft::core::Core;
 use squall_raft::core::role::Role;
+use squall_raft::message::Body;
 use squall_raft::node::Node;
 use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::process::{DiskOp, DiskReply, Effect, Effects, Input, Process as _, RequestId};
+use squall_raft::store::names::Owner;
 use squall_raft::types::{LocalTime, NodeId};
 
 /// The most inputs until the copies are at rest again.
@@ -92,11 +94,14 @@ impl<M: StateMachine> Copies<M> {
             for effect in effects.drain() {
                 match effect {
                     Effect::Send { to, message } if self.nodes.contains_key(&to) => {
-                        *cost.messages.entry(message.body.kind()).or_default() += 1;
+                        // Greetings follow the time, not the work.
+                        if !matches!(message.body, Body::Greeting { .. }) {
+                            *cost.messages.entry(message.body.kind()).or_default() += 1;
+                        }
                         inputs.push_back((to, Input::Message { from: node, message }));
                     }
                     Effect::Disk { op, what } => {
-                        cost.disk_ops += 1;
+                        cost.disk_ops += usize::from(what.synced_file().is_none_or(|file| Owner::of(file) != Owner::Identity));
                         if !matches!(what, DiskOp::Read { .. }) {
                             inputs.push_back((node, Input::DiskDone { op, result: Ok(DiskReply::Done) }));
                         }

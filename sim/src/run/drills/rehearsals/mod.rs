@@ -57,6 +57,9 @@ pub(in crate::run) fn judge(core: &Core, facts: Facts) -> Verdict {
         copy().lead_without_disk()?;
         return copy().lead_too_few();
     }
+    if core.awaits_entries() {
+        return Ok(());
+    }
     copy().begin_to_lead(&voters)?;
     copy().campaign_among_too_few()?;
     if let Some(lost) = core.log().lost_behind(core.commit_index()) {

@@ -1,0 +1,183 @@
+//! The two identity files of a folder. They are written in turns, so a torn write leaves the other one whole.
+//!
+//! A start lists the folder, reads both files, and writes its own record. The node says nothing before that is durable, because
+//! the others would remember a start that the folder may forget.
+//! Not here: the content ([`super::record`]).
+
+use std::collections::VecDeque;
+
+use super::record::{Found, Record};
+use crate::process::{DiskError, DiskOp, DiskReply, FileName, OpId};
+use crate::store::names::IDENTITY_NAMES;
+use crate::store::wal::Wal;
+use crate::store::{Output, Recovered, StoreError};
+use crate::types::LocalTime;
+
+/// No record is longer. A longer file is read up to here.
+const FILE_BYTES_MAX: u64 = 1 << 20;
+
+fn name(which: usize) -> FileName {
+    IDENTITY_NAMES[which].into()
+}
+
+/// News may take one part in so many of the disk's time.
+const SHARE: u64 = 20;
+
+/// A write under way.
+#[derive(Clone, Copy, Debug)]
+struct Write {
+    op: OpId,
+    began: LocalTime,
+    /// The operation of the log that was under way then.
+    behind: Option<OpId>,
+}
+
+/// The writer of the files.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Files {
+    /// The file that does not hold the newest durable record.
+    older: usize,
+    under_way: Option<Write>,
+    /// News that can wait are not written before this time.
+    rests_until: LocalTime,
+    /// True if the record has changed since the last write began, or if that write failed.
+    pub is_behind: bool,
+}
+
+impl Files {
+    fn next_write(&mut self, record: &mut Record) -> DiskOp {
+        record.generation = record.generation.saturating_add(1);
+        self.is_behind = false;
+        DiskOp::WriteSync { file: name(self.older), offset: 0, bytes: record.encode() }
+    }
+
+    /// Begins to write the record, if it has changed and no write is under way.
+    pub fn save(&mut self, now: LocalTime, record: &mut Record, store: &mut Wal, out: &mut impl Output) {
+        if self.is_behind && self.under_way.is_none() {
+            record.batches = store.batches();
+            let write = self.next_write(record);
+            self.under_way = Some(Write { behind: store.under_way(), op: store.start_beside(write, out), began: now });
+        }
+    }
+
+    /// Returns whether the disk has had enough time for other work since the last write.
+    pub fn has_rested(&self, now: LocalTime) -> bool {
+        now >= self.rests_until
+    }
+
+    pub fn is_writing(&self, op: OpId) -> bool {
+        self.under_way.is_some_and(|write| write.op == op)
+    }
+
+    /// Takes the end of the write. After a failure, the next write goes to the same file. Returns whether it shows that the disk
+    /// works for the log, whose present operation may have waited for it.
+    pub fn written(&mut self, now: LocalTime, is_ok: bool, store: &Wal) -> bool {
+        let Some(Write { began, behind, .. }) = self.under_way.take() else { return false };
+        self.rests_until = began.plus_ns(now.0.saturating_sub(began.0).saturating_mul(SHARE));
+        if is_ok {
+            self.turn();
+        }
+        self.is_behind |= !is_ok;
+        is_ok && behind != store.under_way()
+    }
+
+    const fn turn(&mut self) {
+        self.older = 1 - self.older;
+    }
+
+    /// Returns whether the disk has the present record.
+    pub const fn is_saved(&self) -> bool {
+        !self.is_behind && self.under_way.is_none()
+    }
+}
+
+/// The part of a start that reads and writes the files.
+#[derive(Clone, Debug)]
+pub(in crate::node) struct Opening {
+    pub recovered: Recovered,
+    under_way: (OpId, DiskOp),
+    rest: VecDeque<DiskOp>,
+    /// The length of each file that exists.
+    lengths: [Option<u64>; 2],
+    found: Found,
+    pub(super) files: Files,
+    /// Set as soon as the files are read.
+    pub(super) record: Option<Record>,
+}
+
+impl Opening {
+    pub fn begin(recovered: Recovered, store: &mut Wal, out: &mut impl Output) -> Self {
+        let under_way = (store.start_beside(DiskOp::List, out), DiskOp::List);
+        let (found, files) = Default::default();
+        Self { recovered, under_way, rest: VecDeque::new(), lengths: [None; 2], found, files, record: None }
+    }
+
+    pub fn is_under_way(&self, op: OpId) -> bool {
+        self.under_way.0 == op
+    }
+
+    /// Takes the end of the operation under way, and starts the next one. Returns true when the record of this start is durable.
+    /// `make` makes that record.
+    pub(super) fn disk_done(
+        &mut self,
+        result: &Result<DiskReply, DiskError>,
+        make: impl FnOnce(Found, &Recovered) -> Record,
+        store: &mut Wal,
+        out: &mut impl Output,
+    ) -> Result<bool, StoreError> {
+        match (&self.under_way.1, result) {
+            (DiskOp::List, Ok(DiskReply::Files(files))) => self.listed(files),
+            (DiskOp::Read { file, .. }, _) => {
+                let record = if let Ok(DiskReply::Bytes(bytes)) = result { Record::decode(bytes) } else { None };
+                self.read(usize::from(*file == name(1)), record);
+            }
+            (_, Ok(_)) => {}
+            (_, Err(error)) => return Err(StoreError::Disk { doing: "noting this start in the identity files", error: *error }),
+        }
+        if self.rest.is_empty() && self.record.is_none() {
+            self.plan_write(make);
+        }
+        let Some(next) = self.rest.pop_front() else {
+            self.files.turn();
+            return Ok(true);
+        };
+        self.under_way = (store.start_beside(next.clone(), out), next);
+        Ok(false)
+    }
+
+    fn listed(&mut self, files: &[(FileName, u64)]) {
+        for which in 0..2 {
+            self.lengths[which] = files.iter().find(|(file, _)| *file == name(which)).map(|(_, len)| *len);
+            if let Some(len) = self.lengths[which].filter(|len| *len > 0) {
+                self.rest.push_back(DiskOp::Read { file: name(which), offset: 0, len: len.min(FILE_BYTES_MAX) });
+            }
+        }
+    }
+
+    fn read(&mut self, which: usize, record: Option<Record>) {
+        let Some(record) = record else {
+            self.found.is_damaged = true;
+            return;
+        };
+        if self.found.record.as_ref().is_none_or(|other| other.generation < record.generation) {
+            self.files.older = 1 - which;
+            self.found.record = Some(record);
+        }
+    }
+
+    fn plan_write(&mut self, make: impl FnOnce(Found, &Recovered) -> Record) {
+        let mut found = std::mem::take(&mut self.found);
+        let is_incomplete = self.lengths.iter().any(|len| len.is_none_or(|len| len == 0));
+        found.is_damaged |= is_incomplete && found.record.is_some();
+        let mut record = make(found, &self.recovered);
+        self.rest.extend((0..2).filter(|which| self.lengths[*which].is_none()).map(|which| DiskOp::Create { file: name(which) }));
+        if is_incomplete {
+            // Both files take their room now, because the disk may be full later.
+            self.rest.push_back(self.files.next_write(&mut record));
+            self.files.turn();
+        }
+        self.rest.push_back(self.files.next_write(&mut record));
+        self.rest.extend(is_incomplete.then_some(DiskOp::SyncDir));
+        self.record = Some(record);
+    }
+}

@@ -1,0 +1,86 @@
+//! Decides whether a greeting comes from the member that it names. Pure functions.
+//!
+//! Not here: whether the two nodes belong to the same cluster at all ([`super::founding`]).
+
+use super::record::Known;
+use crate::greeting::{Greeting, History, Objection, Position};
+use crate::types::{Incarnation, LogIndex, NodeId};
+
+/// A drive without protection against power losses may lose so many acknowledged batches. Its member catches up.
+const BATCHES_MAY_BE_LOST: u64 = 1;
+
+/// The place of a node in this node's log.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Standing {
+    /// Its incarnation, if it is a member.
+    pub present: Option<Incarnation>,
+    /// Its incarnation by the committed entries.
+    pub committed: Incarnation,
+}
+
+/// The consequence of a greeting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    /// The sender's messages count.
+    Counts,
+    /// The sender may lead, and be heard as a leader. Its votes and acknowledgements do not count, because this node's log
+    /// knows the member with another folder.
+    MayLead,
+    /// The sender is not the member.
+    Refused(Objection),
+}
+
+/// Judges the greeting of a node that claims an incarnation. Returns what must be remembered of it, too.
+pub(super) fn judge(
+    (node, claimed): (NodeId, Incarnation),
+    greeting: &Greeting,
+    known: Option<&Known>,
+    standing: Standing,
+) -> (Verdict, Option<Known>) {
+    let Greeting { history, position, .. } = greeting;
+    let (folder, start) = (history.folder, history.present());
+    let new = |since| Known { node, incarnation: claimed, since, folder, start, position: *position, is_renewed: false };
+    let Some(known) = known else {
+        // A new member learns its incarnation from its first entries.
+        let is_settled = |present| claimed >= present || position.committed.index > LogIndex(0);
+        return (Verdict::Counts, standing.present.is_some_and(is_settled).then(|| new(Incarnation(0))));
+    };
+    if known.is_renewed && known.folder == folder {
+        let is_final = standing.committed > known.incarnation || standing.present.is_none();
+        return (if is_final { Verdict::Refused(Objection::Renewed) } else { Verdict::MayLead }, None);
+    }
+    if continues(history, claimed, known) && !known.is_renewed {
+        let present = standing.present.unwrap_or(known.incarnation);
+        let incarnation = if claimed == present { claimed.max(known.incarnation) } else { known.incarnation };
+        // The greetings of one start may overtake each other.
+        let batches = if start == known.start { position.batches.max(known.position.batches) } else { position.batches };
+        let position = Position { batches, committed: position.committed.max(known.position.committed) };
+        let verdict = if present < known.since { Verdict::MayLead } else { Verdict::Counts };
+        return (verdict, Some(Known { incarnation, position, ..new(known.since) }));
+    }
+    // Nothing counts that a node says who is no member, so it may have any folder.
+    let Some(present) = standing.present else { return (Verdict::Counts, None) };
+    if known.incarnation >= present.max(claimed) {
+        return (Verdict::Refused(if known.folder == folder { Objection::OlderCopy } else { Objection::OtherFolder }), None);
+    }
+    // A later incarnation has a new folder. It is remembered when both logs name that incarnation.
+    let verdict = if claimed > present { Verdict::MayLead } else { Verdict::Counts };
+    (verdict, (claimed == present).then(|| new(claimed)))
+}
+
+/// Returns whether a folder has had all that is remembered of a member.
+fn continues(history: &History, claimed: Incarnation, known: &Known) -> bool {
+    let has_batches = |batches: u64| batches.saturating_add(BATCHES_MAY_BE_LOST) >= known.position.batches;
+    if history.folder != known.folder {
+        return claimed >= known.incarnation && history.adopted_at.is_some_and(has_batches);
+    }
+    let mut later = history.starts.iter().skip_while(|start| start.number < known.start.number);
+    match later.next() {
+        Some(start) if start.number == known.start.number => {
+            *start == known.start && later.next().is_none_or(|next| has_batches(next.batches))
+        }
+        // The folder has forgotten the start that is remembered here.
+        Some(next) => has_batches(next.batches),
+        None => false,
+    }
+}
