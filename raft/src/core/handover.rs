@@ -2,15 +2,22 @@
 //!
 //! ```text
 //!  the leader                                        the member that takes over
+//!    takes commands as usual, and waits            catches up with the log, and applies it
 //!    takes no more commands, and sends the rest ---->  has the whole log
 //!    TakeOver ------------------------------------->  campaigns at once, without a pre-vote
 //!                                                      RequestHandedVote ----> all voters
 //! ```
 //!
+//! Clients wait only in the second part, and at most for the longest election timeout. Then the leader takes commands again.
+//! The first part may take all the time that was given, unless the member falls silent or its log does not grow.
+//!
 //! Voters ignore other candidates while they hear their leader, but not this one. The exception holds for a single election.
 //! An order that arrives late is worth nothing, because the receiver has heard a newer heartbeat round. So the leader
-//! repeats it until its time is up. Then it takes commands again.
-//! Not here: the election ([`super::election`]).
+//! repeats it until it gives up.
+//!
+//! A leader that removes itself takes no commands behind that entry. So a quorum has its whole log when the entry is committed,
+//! and one of them takes over.
+//! Not here: the end of the first part (`readiness`), the election ([`super::election`]).
 
 use thiserror::Error;
 
@@ -19,17 +26,31 @@ use super::{Core, Effect, Output, RequestError};
 use crate::message::{Body, Envelope};
 use crate::observation::Observation;
 use crate::process::RequestId;
-use crate::types::{IoId, LocalTime, NodeId};
+use crate::types::{IoId, LocalTime, LogIndex, NodeId};
 
 /// A leadership that is being handed over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Handover {
     /// The request.
     pub ticket: RequestId,
-    /// The member that takes over.
+    /// The member that takes over. If the request names none, the first one that is ready takes this place.
     pub to: NodeId,
     /// The end of the attempt.
     pub until: LocalTime,
+}
+
+/// The state of the leader's latest [`Handover`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Attempt {
+    /// The member that the request names.
+    named: Option<NodeId>,
+    began_at: LocalTime,
+    /// The last entry and the bytes of a snapshot that the best candidate has stored.
+    stored: (LogIndex, u64),
+    /// The last time at which that has grown, or was enough.
+    advanced_at: LocalTime,
+    /// The time from which commands are refused, once the successor is ready.
+    paused_at: Option<LocalTime>,
 }
 
 /// The reason why a leader keeps its leadership.
@@ -48,13 +69,13 @@ pub enum HandoverError {
     /// Another handover is under way.
     #[error("found another handover under way, expected the end of it")]
     UnderWay,
-    /// The member did not take over in time. It may lack entries, or messages get lost.
+    /// The member did not take over in time. It may lack entries or not have applied them, or messages get lost.
     #[error("node {0} did not take over in time")]
     TooLate(NodeId),
 }
 
 impl Core {
-    /// Begins to hand over, to the member that lacks least if none is named.
+    /// Begins to hand over, to the first member that is ready if none is named.
     #[cold]
     pub(super) fn on_hand_over(
         &mut self,
@@ -64,6 +85,7 @@ impl Core {
         within_ns: u64,
         out: &mut impl Output,
     ) {
+        self.end_long_wait(now, out);
         let hint = self.leader();
         let chosen = match &self.role {
             Role::Leader(leader) => self.successor(now, leader, to),
@@ -71,16 +93,17 @@ impl Core {
         };
         match chosen {
             Err(why) => out.push(Effect::NotHandedOver { ticket, why }),
-            Ok(to) => {
+            Ok(best) => {
                 if let Role::Leader(leader) = &mut self.role {
-                    leader.handover = Some(Handover { ticket, to, until: now.plus_ns(within_ns) });
+                    leader.handover = Some(Handover { ticket, to: best, until: now.plus_ns(within_ns) });
                 }
+                self.attempt = Attempt { named: to, began_at: now, advanced_at: now, ..Attempt::default() };
                 self.go_on_with_handover(now, out);
             }
         }
     }
 
-    pub(super) fn successor(&self, now: LocalTime, leader: &Leader, to: Option<NodeId>) -> Result<NodeId, HandoverError> {
+    fn successor(&self, now: LocalTime, leader: &Leader, to: Option<NodeId>) -> Result<NodeId, HandoverError> {
         if leader.handover.is_some() {
             return Err(HandoverError::UnderWay);
         }
@@ -90,38 +113,119 @@ impl Core {
         if let Some(node) = to.filter(|node| self.membership().is_witness(*node)) {
             return Err(HandoverError::Witness(node));
         }
+        self.candidates(now, to).pop().ok_or(HandoverError::Silent)
+    }
+
+    /// The replicas with a vote that answer this leader, or the named one of them. The one that lacks least is the last.
+    pub(super) fn candidates(&self, now: LocalTime, named: Option<NodeId>) -> Vec<NodeId> {
+        let Role::Leader(leader) = &self.role else { return Vec::new() };
         let span_ns = self.config.timing.election_timeout_max_ns;
         let voters = leader.followers.iter().filter(|(node, progress)| {
-            let is_meant = to.is_none_or(|to| to == *node);
+            let is_meant = named.is_none_or(|named| named == *node);
             let can_lead = self.membership().is_voter(*node) && !self.membership().is_witness(*node);
             is_meant && can_lead && progress.heard_at.is_within_ns(span_ns, now)
         });
-        voters.max_by_key(|(_, progress)| progress.matched).map(|(node, _)| *node).ok_or(HandoverError::Silent)
+        let mut voters: Vec<_> = voters.map(|(node, progress)| (progress.matched, *node)).collect();
+        voters.sort_unstable();
+        voters.into_iter().map(|(_, node)| node).collect()
     }
 
-    /// Tells the chosen member to take over, if it has the whole log, or gives up.
+    /// Returns whether this leader refuses commands, because a successor needs its whole log.
+    #[inline]
+    pub(super) fn holds_commands_back(&self) -> bool {
+        let hands_over = matches!(&self.role, Role::Leader(Leader { handover: Some(_), .. })) && self.attempt.paused_at.is_some();
+        hands_over || self.is_witness() || self.members.since > self.commit && !self.membership().is_voter(self.config.me.node)
+    }
+
+    /// Takes the next step of a handover, if this node leads.
     #[inline]
     pub(super) fn go_on_with_handover(&mut self, now: LocalTime, out: &mut impl Output) {
         if let Role::Leader(Leader { handover: Some(handover), .. }) = &self.role {
-            self.hand_over(now, *handover, out);
+            if let Err(why) = self.hand_over(now, *handover, out) {
+                self.give_up_handover(why, out);
+            }
         } else if self.is_witness() {
             self.leave_to_replica(now, out);
         }
     }
 
     #[cold]
-    fn hand_over(&mut self, now: LocalTime, Handover { ticket, to, until }: Handover, out: &mut impl Output) {
-        let Role::Leader(leader) = &mut self.role else { return };
-        if now >= until {
-            leader.handover = None;
-            out.push(Effect::NotHandedOver { ticket, why: HandoverError::TooLate(to) });
-            return;
+    fn hand_over(&mut self, now: LocalTime, mut handover: Handover, out: &mut impl Output) -> Result<(), HandoverError> {
+        let span_ns = self.config.timing.election_timeout_max_ns;
+        if now >= handover.until || self.attempt.paused_at.is_some_and(|at| !at.is_within_ns(span_ns, now)) {
+            return Err(HandoverError::TooLate(handover.to));
         }
-        let (round, last) = (leader.round, self.log.last().index);
-        let has_all = leader.progress(to).filter(|progress| progress.matched == last);
-        if let Some(session) = has_all.map(|progress| progress.session) {
+        if self.attempt.paused_at.is_none() {
+            let Some(ready) = self.wait_until_ready(now, out)? else { return Ok(()) };
+            (handover.to, self.attempt.paused_at) = (ready, Some(now));
+            if let Role::Leader(leader) = &mut self.role {
+                leader.handover = Some(handover);
+            }
+        }
+        self.order_to_take_over(handover.to, out);
+        Ok(())
+    }
+
+    /// The candidate that is ready, if there is one yet.
+    fn wait_until_ready(&mut self, now: LocalTime, out: &mut impl Output) -> Result<Option<NodeId>, HandoverError> {
+        let candidates = self.candidates(now, self.attempt.named);
+        self.ask_if_ready(now, &candidates, out);
+        let best = *candidates.last().ok_or(HandoverError::Silent)?;
+        let Role::Leader(leader) = &self.role else { return Ok(None) };
+        let stored = leader.progress(best).map(|progress| (progress.matched, progress.shipment().map_or(0, |(_, bytes)| bytes)));
+        if let Some(stored) = stored.filter(|stored| *stored != self.attempt.stored || self.has_stored_goal(best)) {
+            (self.attempt.stored, self.attempt.advanced_at) = (stored, now);
+        }
+        if !self.attempt.advanced_at.is_within_ns(self.config.timing.election_timeout_max_ns, now) {
+            return Err(HandoverError::TooLate(best));
+        }
+        Ok(candidates.into_iter().rfind(|node| self.is_ready(*node)))
+    }
+
+    /// Returns whether a follower has this leader's whole log.
+    pub(super) fn has_whole_log(&self, node: NodeId) -> bool {
+        let Role::Leader(leader) = &self.role else { return false };
+        leader.progress(node).is_some_and(|progress| progress.matched == self.log.last().index)
+    }
+
+    /// Tells a member to take over, if it has the whole log.
+    pub(super) fn order_to_take_over(&mut self, to: NodeId, out: &mut impl Output) {
+        if self.has_whole_log(to)
+            && let Role::Leader(leader) = &mut self.role
+            && let Some(session) = leader.progress(to).map(|progress| progress.session)
+        {
             leader.lease.give_up();
+            let round = leader.round;
             self.send(to, session, round, Body::TakeOver {}, IoId::NOTHING, out);
+        }
+    }
+
+    fn give_up_handover(&mut self, why: HandoverError, out: &mut impl Output) {
+        if let Role::Leader(leader) = &mut self.role
+            && let Some(Handover { ticket, .. }) = leader.handover.take()
+        {
+            out.push(Effect::NotHandedOver { ticket, why });
+        }
+    }
+
+    /// Lets a handover give way to the next request of an operator, if its successor has not caught up in an election timeout.
+    pub(super) fn end_long_wait(&mut self, now: LocalTime, out: &mut impl Output) {
+        if let Role::Leader(Leader { handover: Some(handover), .. }) = &self.role
+            && self.attempt.paused_at.is_none()
+            && !self.attempt.began_at.is_within_ns(self.config.timing.election_timeout_max_ns, now)
+        {
+            self.give_up_handover(HandoverError::TooLate(handover.to), out);
+        }
+    }
+
+    /// Tells a member to take over from a leader whose removal is committed. One that is not ready is still better than an election.
+    pub(super) fn hand_over_at_once(&mut self, now: LocalTime, out: &mut impl Output) {
+        // Two members with an order would split the votes.
+        let has_ordered = matches!(&self.role, Role::Leader(Leader { handover: Some(handover), .. })
+            if self.attempt.paused_at.is_some() && self.has_whole_log(handover.to));
+        let able = self.candidates(now, None).into_iter().filter(|node| self.has_whole_log(*node));
+        if let Some(to) = able.max_by_key(|node| self.is_ready(*node)).filter(|_| !has_ordered && !self.is_witness()) {
+            self.order_to_take_over(to, out);
         }
     }
 

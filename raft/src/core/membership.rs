@@ -12,18 +12,20 @@
 //! ```
 //!
 //! Each step waits until the one before is committed, and the first one until the leader has committed an entry of its own
-//! term. A step also waits for silent voters that it needs. A leader that finds both sets of voters in force leaves them,
-//! whoever began the change. A leader that is no voter any more finishes the change and steps down.
+//! term. A step also waits for the voters that it needs, if they are silent or store nothing (`disk_probe`). A leader that finds both
+//! sets of voters in force leaves them, whoever began the change. A leader that is no voter any more finishes the change and
+//! [hands over](super::handover).
 //!
 //! A removed member gets the log up to the entry that removes it, unless it is silent. It campaigns until it knows that this entry
 //! is committed, because the others may need it until then: nobody else may have the entry. Its own vote does not count. A leader
-//! that it asks for a vote tells it.
+//! that it asks for a vote sends it what it has missed.
 //! Not here: the sets themselves ([`crate::membership`]), quorums of two sets ([`super::quorum`]).
 
-use std::iter::once;
+use std::iter::{once, successors};
 use std::mem::{replace, take};
 use std::sync::Arc;
 
+use super::disk_probe::DiskProbe;
 use super::progress::Progress;
 use super::role::{Leader, Role};
 use super::{Core, Effect, Output, RequestError, quorum};
@@ -47,6 +49,11 @@ pub(super) struct Members {
     is_settled: bool,
     /// The index that new voters must reach, and the time at which it was the commit index.
     goal: (LogIndex, LocalTime),
+    /// True if the leader's change has appended a step. It can no longer be refused.
+    has_stepped: bool,
+    /// See [`Core::probe_disks`].
+    pub(super) probes_disks: bool,
+    pub(super) probe: Option<DiskProbe>,
 }
 
 /// A change that a leader carries out.
@@ -60,8 +67,16 @@ pub struct Plan {
 
 impl Members {
     pub(super) fn of(log: &LogView, first: &Configuration) -> Self {
-        let (current, goal) = (first.clone(), Default::default());
-        let mut members = Self { current, since: LogIndex(0), before: Vec::new(), is_settled: false, goal };
+        let mut members = Self {
+            current: first.clone(),
+            since: LogIndex(0),
+            before: Vec::new(),
+            is_settled: false,
+            goal: Default::default(),
+            has_stepped: false,
+            probes_disks: false,
+            probe: None,
+        };
         members.look_into(log);
         members
     }
@@ -106,7 +121,7 @@ impl Members {
     fn append(&mut self, index: LogIndex, next: &Configuration) {
         let before = replace(&mut self.current, next.clone());
         self.before.push((replace(&mut self.since, index), before));
-        self.is_settled = false;
+        (self.is_settled, self.has_stepped, self.probe) = (false, true, None);
     }
 
     /// Notes the commit index as the goal of new voters, unless the last one is recent. Under steady writes, a member that is
@@ -119,7 +134,7 @@ impl Members {
 
     /// Lets a new leader find out whether a change is under way.
     pub(super) const fn look_again(&mut self) {
-        self.is_settled = false;
+        (self.is_settled, self.probe) = (false, None);
     }
 
     pub(super) fn truncate(&mut self, last: LogIndex) {
@@ -170,6 +185,14 @@ impl Core {
         (self.members.since, &self.members.current)
     }
 
+    /// Returns whether this node has been a member, and knows that its removal is committed.
+    #[must_use]
+    pub fn is_removed(&self) -> bool {
+        let me = self.config.me.node;
+        let is_out = !self.membership().contains(me) && self.members.since <= self.commit;
+        is_out && !self.is_ahead_of_members() && self.members.last_with(me).is_some()
+    }
+
     /// Takes the members at the last entry of a snapshot, which covers the entries that named them.
     pub fn know_members(&mut self, last: LogIndex, members: &Configuration) {
         #[cfg(feature = "mutants")]
@@ -202,6 +225,7 @@ impl Core {
     /// Begins a change, or refuses it.
     #[cold]
     pub(super) fn on_change(&mut self, now: LocalTime, ticket: RequestId, change: &Change, out: &mut impl Output) {
+        self.end_long_wait(now, out);
         let hint = self.leader();
         let planned = match &self.role {
             Role::Leader(leader) => self.plan(now, leader, change),
@@ -216,12 +240,18 @@ impl Core {
                     out.push(Effect::ChangeRefused { ticket, why: ChangeError::Replaced });
                 }
                 (self.members.is_settled, self.members.goal) = (false, (self.commit, now));
+                (self.members.has_stepped, self.members.probe) = (false, None);
             }
         }
     }
 
     fn plan(&self, now: LocalTime, leader: &Leader, change: &Change) -> Result<Configuration, ChangeError> {
-        let to = change.apply_to(self.membership())?;
+        // A change may ask for the present members, and so take back one that waits.
+        let takes_back = |plan: &Plan| Change { only_if: None, ..change.clone() }.apply_to(&plan.to) != Err(ChangeError::Nothing);
+        let to = match change.apply_to(self.membership()) {
+            Err(ChangeError::Nothing) if leader.plan.as_ref().is_some_and(takes_back) => self.membership().clone(),
+            to => to?,
+        };
         if change.renewed.contains(&self.config.me.node) {
             return Err(ChangeError::Leads(self.config.me.node));
         }
@@ -229,7 +259,7 @@ impl Core {
         if self.config.bug == Some(crate::mutants::Mutant::M02) {
             return Ok(to);
         }
-        let is_busy = self.membership().is_joint() || leader.handover.is_some() || self.is_witness();
+        let is_busy = self.membership().is_joint() || leader.handover.is_some() || self.is_witness() || self.is_probing(now);
         if self.members.since > self.commit || is_busy || !self.has_committed(leader) {
             return Err(ChangeError::UnderWay);
         }
@@ -242,9 +272,7 @@ impl Core {
         let is_unheard = |node: &&NodeId| leader.progress(**node).is_some_and(|progress| progress.matched == LogIndex(0));
         #[cfg(feature = "mutants")]
         let is_unheard = |node: &&NodeId| is_unheard(node) && self.config.bug != Some(crate::mutants::Mutant::M01);
-        let mut step = self.membership().clone();
-        while step != to {
-            step = step.step_towards(&to);
+        for step in self.steps_to(&to) {
             if let Some(silent) = self.blocked_by(&step, is_silent) {
                 return Err(ChangeError::Silent(silent));
             }
@@ -253,6 +281,11 @@ impl Core {
             }
         }
         Ok(to)
+    }
+
+    /// The configurations on the way to another one, which is the last of them.
+    fn steps_to(&self, to: &Configuration) -> impl Iterator<Item = Configuration> {
+        successors(Some(self.membership().clone()), move |step| (step != to).then(|| step.step_towards(to))).skip(1)
     }
 
     /// Returns whether a follower has not answered for an election timeout.
@@ -296,34 +329,30 @@ impl Core {
         if !matches!(&self.role, Role::Leader(leader) if is_free(leader) && self.has_committed(leader)) {
             return;
         }
-        let Role::Leader(leader) = &mut self.role else { return };
-        let (members, since) = (&self.members.current, self.members.since);
-        let goal = self.members.goal.0.max(since);
-        // A removed member has its last entry, or is not there.
-        let span_ns = self.config.timing.election_timeout_max_ns;
-        let stays = |(node, progress): &(NodeId, Progress)| {
-            members.contains(*node) || progress.matched < since && progress.heard_at.is_within_ns(span_ns, now)
-        };
-        leader.followers.retain(stays);
+        self.dismiss_removed(now, out);
         let Role::Leader(leader) = &self.role else { return };
+        let members = &self.members.current;
+        let goal = self.members.goal.0.max(self.members.since);
         let has_left = leader.followers.iter().all(|(node, _)| members.contains(*node));
         let next = match &leader.plan {
             _ if members.is_joint() => Some(members.without_outgoing()),
             Some(Plan { to, .. }) => {
                 let next = members.step_towards(to);
+                let is_absent = |node: &&NodeId| self.is_silent(now, leader, **node) || self.lacks_probe(leader, **node);
                 // In an idle cluster, a new voter may have died long after it caught up.
-                let has_caught_up = |node: &NodeId| {
-                    leader.progress(*node).is_some_and(|progress| progress.matched >= goal) && !self.is_silent(now, leader, *node)
-                };
+                let has_caught_up =
+                    |node: &NodeId| leader.progress(*node).is_some_and(|progress| progress.matched >= goal) && !is_absent(&node);
                 let mut promoted = next.voters().iter().filter(|node| **node != self.config.me.node && !members.is_voter(**node));
                 // A voter may have fallen silent since the change began. A step that needs it would stop the cluster.
-                let is_blocked = self.blocked_by(&next, |node| self.is_silent(now, leader, **node)).is_some();
-                if is_blocked || !promoted.all(has_caught_up) {
-                    // An earlier step may have removed this leader, and the wait has no end.
-                    if !members.is_voter(self.config.me.node) {
-                        self.leave(now, out);
-                    }
-                    return;
+                let missed = match self.members.probe {
+                    Some(_) => self.steps_to(to).find_map(|step| self.blocked_by(&step, is_absent)),
+                    None => self.blocked_by(&next, is_absent),
+                };
+                if missed.is_some() || !promoted.all(has_caught_up) {
+                    return self.wait_for_voters(now, missed, out);
+                }
+                if self.members.probe.is_none() && self.needs_probe(&next) {
+                    return self.begin_probe(now, out);
                 }
                 #[cfg(feature = "mutants")]
                 let next = if self.config.bug == Some(crate::mutants::Mutant::M03) && next == members.towards(to) {
@@ -344,10 +373,45 @@ impl Core {
         }
     }
 
-    /// Steps down, because the leader's removal is committed.
+    /// Stops feeding removed members that have their last entry, or are not there. They hear that this entry is committed.
+    fn dismiss_removed(&mut self, now: LocalTime, out: &mut impl Output) {
+        let Role::Leader(leader) = &mut self.role else { return };
+        let (members, since, round) = (&self.members.current, self.members.since, leader.round);
+        let span_ns = self.config.timing.election_timeout_max_ns;
+        let goes = |(node, progress): &mut (NodeId, Progress)| {
+            !members.contains(*node) && (progress.matched >= since || !progress.heard_at.is_within_ns(span_ns, now))
+        };
+        for (node, progress) in leader.followers.extract_if(.., goes).collect::<Vec<_>>() {
+            if progress.matched >= since {
+                let commit = self.commit.min(since);
+                self.send(node, progress.session, round, Body::Heartbeat { commit }, IoId::NOTHING, out);
+            }
+        }
+    }
+
+    /// Handles a step that cannot be taken now. `missed` are the absent voters, if it needs them.
+    fn wait_for_voters(&mut self, now: LocalTime, missed: Option<Vec<NodeId>>, out: &mut impl Output) {
+        let me = self.config.me.node;
+        // An earlier step may have removed this leader, and the wait has no end.
+        if !self.membership().is_voter(me) {
+            return self.leave(now, out);
+        }
+        let has_failed = self.members.probe.is_some() && !self.is_probing(now) && !self.members.has_stepped;
+        // A leader steps down if its own disk is stalled.
+        if let Some(missed) = missed.filter(|missed| has_failed && !missed.contains(&me))
+            && let Role::Leader(leader) = &mut self.role
+            && let Some(Plan { ticket, .. }) = leader.plan.take()
+        {
+            self.members.probe = None;
+            out.push(Effect::ChangeRefused { ticket, why: ChangeError::Silent(missed) });
+        }
+    }
+
+    /// Hands over and steps down, because the leader's removal is committed.
     fn leave(&mut self, now: LocalTime, out: &mut impl Output) {
         // The others learn of the commit with this round.
         self.start_round(now, out);
+        self.hand_over_at_once(now, out);
         self.become_follower(now, None, out);
     }
 
@@ -376,6 +440,10 @@ impl Core {
         {
             out.push(Effect::Proposed { ticket, id });
         }
+        if !self.membership().is_voter(self.config.me.node) {
+            // The answers come before the commit, and show the best successor.
+            self.ask_if_ready(now, &self.candidates(now, None), out);
+        }
         self.replicate(out);
     }
 
@@ -388,14 +456,19 @@ impl Core {
         }
     }
 
-    /// Tells a removed node that campaigns how much of its log is committed. With its removal among that, it gives up.
+    /// Sends a removed node that campaigns the next entries up to its removal, and the commit index. It asks until it has them all.
     #[cold]
     pub(super) fn tell_removed(&self, asked: &Envelope, body: &Body, out: &mut impl Output) {
         let (Role::Leader(leader), Body::RequestPreVote { last, .. } | Body::RequestVote { last }) = (&self.role, body) else {
             return;
         };
         if asked.term <= self.hard.term && self.has_removed(asked.from.node) && self.log.holds(*last) {
-            let body = Body::Append { prev: *last, entries: Entries::default(), commit: self.commit };
+            let limits = &self.config.limits;
+            // A node that has never been a member gets no entries.
+            let end = self.members.last_with(asked.from.node).map_or(LogIndex(0), |_| self.members.since);
+            let missed = self.log.run(last.index.next(), end, limits.append_bytes_max);
+            let entries: Entries = missed.take(limits.append_entries_max as usize).collect();
+            let body = Body::Append { prev: *last, entries, commit: self.commit };
             self.send(asked.from.node, 0, leader.round, body, IoId::NOTHING, out);
         }
     }

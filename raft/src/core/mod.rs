@@ -14,6 +14,7 @@
 pub(crate) mod audit;
 pub mod check_quorum;
 pub mod commit;
+mod disk_probe;
 pub mod election;
 pub mod fetching;
 pub mod follower_read;
@@ -34,6 +35,7 @@ pub mod progress;
 pub mod quorum;
 pub mod random;
 pub mod read;
+mod readiness;
 pub mod replication;
 pub mod role;
 pub mod snapshots;
@@ -47,15 +49,17 @@ pub mod witness;
 pub use crate::deprecated::{doubt, loyalty};
 
 use self::follower_read::Asked;
-use self::handover::Handover;
+use self::handover::{Attempt, Handover};
 pub use self::interface::{Effect, Input, Output, Proposal, Proposals, RequestError, Restored};
 use self::io::Io;
 use self::losses::Losses;
 use self::membership::Members;
 use self::mending::Mending;
 use self::random::Random;
+use self::readiness::{QUESTION, Readiness};
 use self::role::{Follower, Role};
 pub use self::snapshots::SnapshotInput;
+use self::witness::Witness;
 use crate::config::{Config, Limits};
 use crate::entry::HardState;
 use crate::limit::{Bound, Limit};
@@ -101,6 +105,9 @@ pub struct Core {
     asked: Asked,
     /// A handover after which another node leads, or will.
     handed: Option<Handover>,
+    attempt: Attempt,
+    readiness: Readiness,
+    witness: Witness,
     role: Role,
     io: Io,
     bound: Bound,
@@ -138,6 +145,9 @@ impl Core {
             unapplied_bytes: 0,
             asked: Asked::new(boot.number),
             handed: None,
+            attempt: Attempt::default(),
+            readiness: Readiness::default(),
+            witness: Witness::default(),
             role: Role::Follower(Follower::new(None, boot.now, election_at)),
             io: Io::new(IoId { boot: boot.number, seq: 0 }, restored.log.last()),
             log: restored.log,
@@ -316,12 +326,17 @@ impl Core {
             Body::Appended { matched } => self.on_appended(now, envelope, matched, out),
             Body::Rejected { prev, hint } => self.on_rejected(envelope, prev, hint, out),
             Body::Forward { command } => self.on_forward(command, out),
-            Body::Heartbeat { commit } => self.on_heartbeat(now, envelope, commit, out),
+            Body::Heartbeat { commit } if envelope.session == QUESTION => self.on_question(now, envelope, commit, out),
+            Body::Heartbeat { commit } => {
+                self.on_heartbeat(now, envelope, commit, out);
+                self.note_replicated(&envelope, commit);
+            }
             Body::RequestReadIndex { number } => self.on_request_read_index(now, envelope, number, out),
             Body::ReadIndex { number, index } => self.on_read_index(now, number, index, out),
             Body::Snapshot { part } => self.on_part(now, envelope, part, out),
             Body::SnapshotAck { last, offset, damaged } => self.on_part_answered(now, envelope, (last, damaged), offset, out),
             Body::SnapshotRoom { last, bytes } => self.on_snapshot_room(envelope, last, bytes, out),
+            Body::HeartbeatAck { tail, .. } if envelope.session == QUESTION => self.on_ready(now, envelope, tail, out),
             Body::HeartbeatAck { tail, matched } => self.on_heartbeat_ack(now, envelope, tail, matched, out),
             Body::RequestEntries { first } => self.on_request_entries(envelope, first, out),
             Body::Entries { first, lacks, entries } => self.on_entries(now, envelope, first, lacks, &entries, out),

@@ -62,6 +62,7 @@ impl Core {
         if self.gives_way(now, out) {
             return;
         }
+        let replicated = self.replicated_without_witnesses();
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
@@ -76,6 +77,12 @@ impl Core {
                 progress.heartbeat_sent(round);
             }
             let commit = self.commit.min(progress.matched);
+            let commit = if commit > replicated && self.membership().is_witness(*node) {
+                self.send(*node, 0, round, Body::Heartbeat { commit }, IoId::NOTHING, out);
+                replicated
+            } else {
+                commit
+            };
             #[cfg(feature = "mutants")]
             let commit = if matches!(self.config.bug, Some(crate::mutants::Mutant::L02 | crate::mutants::Mutant::L15)) {
                 self.commit

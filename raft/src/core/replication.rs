@@ -112,7 +112,7 @@ impl Core {
     fn admit(&mut self, bytes: u64, out: &mut impl Output) -> Result<(), RequestError> {
         let hint = self.leader();
         let limits = self.config.limits;
-        let is_witness = self.is_witness();
+        let holds_back = self.holds_commands_back();
         let Role::Leader(leader) = &mut self.role else {
             return Err(RequestError::NotLeader { leader: hint });
         };
@@ -120,7 +120,7 @@ impl Core {
             self.note_bound(Limit::CommandBytes, out);
             return Err(RequestError::TooLarge);
         }
-        if leader.handover.is_some() || is_witness {
+        if holds_back {
             return Err(RequestError::Busy);
         }
         let uncommitted_bytes = leader.uncommitted_bytes.saturating_add(bytes);

@@ -140,7 +140,7 @@ pub struct Leader {
     pub uncommitted_bytes: u64,
     /// The time for which nobody else can lead.
     pub lease: Lease,
-    /// Set while the leadership is being handed over. Commands must wait.
+    /// Set while the leadership is being handed over. Commands must wait once the successor is ready.
     pub handover: Option<Handover>,
     /// The change of the members that is under way.
     pub plan: Option<Plan>,

@@ -7,15 +7,27 @@
 //! commands, and sends its log to the others. The first one that has the whole log takes over, as in a [handover](super::handover).
 //! The witness adds no entry, not even a no-op. So a replica that comes back with the same log can be elected as well.
 //!
-//! A snapshot for a witness has no state, and a snapshot of a witness helps nobody else. So a replica that is further behind
-//! than the witness's log reaches must wait for another replica. The witness steps down after some time and lets others try.
+//! A snapshot for a witness has no state, and a snapshot of a witness helps nobody else. So a witness keeps each entry until every
+//! quorum has a replica with it. The heartbeats of a witness's replication session name no later commit than that.
+//! If there is a later one, a second heartbeat with the session 0 names it.
+//!
+//! A full or damaged disk may still cost a witness such entries. A replica that lacks them must then wait for another replica.
+//! The witness steps down after some time and lets others try.
 //! Not here: the sets of members ([`crate::membership`]), the state machine that is left out ([`crate::applier`]).
 
-use super::progress::Progress;
 use super::role::Role;
-use super::{Core, Output};
-use crate::message::Body;
-use crate::types::{IoId, LocalTime, NodeId};
+use super::{Core, Output, quorum};
+use crate::message::Envelope;
+use crate::types::{LocalTime, LogIndex, NodeId};
+
+/// The state that only a witness needs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Witness {
+    /// The last entry that a replica of every quorum has, as far as leaders have told this boot.
+    replicated: LogIndex,
+    /// The replica that was last told to take over, and the time of its first order.
+    ordered: Option<(NodeId, LocalTime)>,
+}
 
 /// A witness leads for so many of the longest election timeouts.
 const TIMEOUTS: u64 = 4;
@@ -49,18 +61,54 @@ impl Core {
     }
 
     /// Lets another voter take over that has the whole log, if this leader is a witness. Such voters take turns, because one may be
-    /// unable to lead.
+    /// unable to lead. A turn lasts for an election timeout: replicas that campaign together split the votes.
     #[cold]
     pub(super) fn leave_to_replica(&mut self, now: LocalTime, out: &mut impl Output) {
-        let Role::Leader(leader) = &self.role else { return };
-        let is_ready = |(node, progress): &&(NodeId, Progress)| {
-            progress.matched == self.log.last().index && self.successor(now, leader, Some(*node)).is_ok()
-        };
-        let ready: Vec<_> = leader.followers.iter().rev().filter(is_ready).collect();
-        let turn = leader.round.checked_rem(ready.len() as u64).and_then(|turn| usize::try_from(turn).ok());
-        if let Some((to, progress)) = turn.map(|turn| ready[turn]) {
-            self.send(*to, progress.session, leader.round, Body::TakeOver {}, IoId::NOTHING, out);
+        let span_ns = self.config.timing.election_timeout_min_ns;
+        if !self.witness.ordered.is_some_and(|(_, at)| at.is_within_ns(span_ns, now)) {
+            let before = self.witness.ordered.map(|(node, _)| node);
+            let able = self.candidates(now, None).into_iter().filter(|node| self.has_whole_log(*node));
+            let Some(next) = able.min_by_key(|node| (Some(*node) <= before, *node)) else { return };
+            self.witness.ordered = Some((next, now));
         }
+        if let Some((to, _)) = self.witness.ordered.filter(|(to, _)| !self.candidates(now, Some(*to)).is_empty()) {
+            self.order_to_take_over(to, out);
+        }
+    }
+
+    /// The last entry that this leader knows to be on a replica of every quorum.
+    #[inline]
+    pub(super) fn replicated_without_witnesses(&self) -> LogIndex {
+        let (Role::Leader(leader), members) = (&self.role, self.membership()) else { return LogIndex(0) };
+        if !members.has_witnesses() {
+            return self.commit;
+        }
+        let stored = |node: NodeId| match leader.progress(node) {
+            _ if members.is_witness(node) => LogIndex(0),
+            Some(progress) => progress.matched,
+            None => self.io.log.index,
+        };
+        // The voters that have least are the worst quorum, and the best of them decides.
+        let of_worst_quorum = |voters: &[NodeId]| {
+            let mut stored: Vec<LogIndex> = voters.iter().copied().map(stored).collect();
+            stored.sort_unstable();
+            stored.get(quorum::majority(voters.len()) - 1).copied()
+        };
+        [members.voters(), members.outgoing()].into_iter().filter_map(of_worst_quorum).min().unwrap_or_default()
+    }
+
+    /// Notes the commit index in a heartbeat of a replication session, unless that was refused.
+    #[inline]
+    pub(super) fn note_replicated(&mut self, heartbeat: &Envelope, commit: LogIndex) {
+        if heartbeat.session != 0 && self.leader() == Some(heartbeat.from.node) {
+            self.witness.replicated = self.witness.replicated.max(commit);
+        }
+    }
+
+    /// The index behind which a witness must keep its log, because replicas may lack these entries. `None` on a replica.
+    #[must_use]
+    pub fn kept_for_replicas(&self) -> Option<LogIndex> {
+        self.is_witness().then_some(self.witness.replicated)
     }
 
     /// Returns whether a follower can use the snapshots of this leader.

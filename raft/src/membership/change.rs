@@ -68,7 +68,7 @@ pub enum ChangeError {
     /// The leader cannot have lost its disk.
     #[error("found node {0} as the leader, expected a member that has lost its disk")]
     Leads(NodeId),
-    /// The text is no address.
+    /// The text is no address. Or a node joins without one, and the settings of the leader's server have none either.
     #[error("found no address of node {0} in the change, expected a host and a port such as 10.0.0.4:7000")]
     NoAddress(NodeId),
     /// The members are already as the change wants them.
@@ -84,8 +84,8 @@ pub enum ChangeError {
     /// and renewed voters that had not caught up stay members without a vote.
     #[error("a later change has taken the place of this one")]
     Replaced,
-    /// So many voters are silent that the others would be no quorum.
-    #[error("found no quorum without the silent voters {0:?}, expected that they answer or are removed")]
+    /// So many voters are silent, or store no entries, that the others would be no quorum.
+    #[error("found no quorum without the silent voters {0:?}, expected that they answer and store entries, or are removed")]
     Silent(Vec<NodeId>),
     /// A member runs a release that does not know this kind of change.
     #[error("found an older release at node {0}, expected an upgrade of it first")]

@@ -52,6 +52,7 @@ impl<S: StateMachine> Node<S> {
     fn purge_to(&self, last: LogId) -> LogIndex {
         let Some(Running { core, snapshots, .. }) = self.running() else { return LogIndex(0) };
         let usual = LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries));
+        let usual = core.kept_for_replicas().map_or(usual, |kept| usual.min(kept));
         if self.has_member_among(&self.lacking.snapshots) {
             LogIndex(0)
         } else if snapshots.room() == Room::Short || core.log().is_damaged() && !core.is_witness() {

@@ -407,6 +407,7 @@ impl<S: StateMachine> Node<S> {
         let mut core = Core::new(self.config.raft.clone(), boot, core::Restored { hard_state, log });
         self.identity.iter().for_each(|identity| core.sign_with(identity.tag()));
         core.take_parts_ahead(arriving::room_bytes(&self.config.raft.limits));
+        core.probe_disks();
         self.phase = NodePhase::Running(Box::new(Running {
             core,
             snapshots: Snapshots::new(&self.config, snapshots, snapshot_parts, applier.applied()).without(damaged),
@@ -462,7 +463,10 @@ impl<S: StateMachine> Node<S> {
         }
         let NodePhase::Running(running) = &mut self.phase else { return };
         let Running { core, seat, outbox, waiting, snapshots, .. } = &mut **running;
-        core.evict(&mut EffectSink { store: &mut self.store, outbox, waiting, snapshots, out });
+        let mut sink = EffectSink { store: &mut self.store, outbox, waiting, snapshots, out };
+        core.note_applied(seat.applied(), &mut sink);
+        core.evict(&mut sink);
+        snapshots.schedule.follow_members(&self.config.raft, core, seat.applied());
         if snapshots.schedule.is_due(seat.applied())
             || snapshots.room() != Room::Enough
             || self.store.holds_rotation()

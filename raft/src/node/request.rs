@@ -56,12 +56,12 @@ pub enum Request {
     Campaign,
     /// An operator's request to take a snapshot of everything that this node has applied, and to purge its log.
     Snapshot,
-    /// An operator's request to hand the leadership over, for example before a machine is stopped. Clients hear
-    /// [`Refused::Busy`] meanwhile.
+    /// An operator's request to hand the leadership over, for example before a machine is stopped. The successor catches up
+    /// first. Then clients hear [`Refused::Busy`], at most for the longest election timeout.
     HandOver {
-        /// The member that shall lead; the one that lacks least if there is none.
+        /// The member that shall lead; the first one that has caught up if there is none.
         to: Option<NodeId>,
-        /// The time for the attempt. Then the leader goes on.
+        /// The longest time for the attempt. Then the leader goes on.
         within_ns: u64,
     },
     /// An operator's request to change the members. Only the leader can do it.

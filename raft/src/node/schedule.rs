@@ -3,6 +3,8 @@
 //! Not here: its operations ([`super::snapshots`]).
 
 use super::NodeConfig;
+use crate::config::{Config, Snapshots};
+use crate::core::Core;
 use crate::store::wal::Wal;
 use crate::types::LogIndex;
 
@@ -11,33 +13,69 @@ use crate::types::LogIndex;
 pub(super) struct Schedule {
     /// The last entry of the latest snapshot that was begun or restored. That snapshot may have failed.
     latest: LogIndex,
-    /// The applied index at which the next one is taken.
-    due: LogIndex,
-    /// Payload bytes until the next one is taken.
-    bytes_left: u64,
+    /// The applied index at which it is this node's turn.
+    turn: LogIndex,
+    /// The applied index at which a snapshot is needed for another reason.
+    needed: LogIndex,
+    /// Payload bytes since the latest snapshot, and those at which the next one is taken.
+    bytes: u64,
+    bytes_max: u64,
+    /// The index of the members by which the turn was found.
+    members_since: Option<LogIndex>,
 }
+
+const NEVER: LogIndex = LogIndex(u64::MAX);
 
 impl Schedule {
     /// The schedule of the settings, behind a snapshot up to `latest`.
     pub fn behind<S>(config: &NodeConfig<S>, latest: LogIndex) -> Self {
-        let bytes = config.raft.snapshots.bytes;
-        Self { latest, due: due_behind(config, latest), bytes_left: if bytes == 0 { u64::MAX } else { bytes } }
+        let bytes_max = Some(config.raft.snapshots.bytes).filter(|bytes| *bytes > 0).unwrap_or(u64::MAX);
+        Self { latest, turn: due_behind(config, latest), needed: NEVER, bytes: 0, bytes_max, members_since: None }
+    }
+
+    /// Finds this node's turn among the present members. They take their snapshots at different times, so that they are never all
+    /// busy with it.
+    #[inline]
+    pub fn follow_members(&mut self, config: &Config, core: &Core, applied: LogIndex) {
+        if self.members_since != Some(core.present_members().0) {
+            self.find_turn(config, core, applied);
+        }
+    }
+
+    #[cold]
+    fn find_turn(&mut self, config: &Config, core: &Core, applied: LogIndex) {
+        let (since, members) = core.present_members();
+        // The members of a change must not all find that their new turn has passed.
+        let from = if self.members_since.replace(since).is_some() { applied.max(self.latest) } else { self.latest };
+        let (members, Snapshots { entries, bytes, .. }) = (members.members(), config.snapshots);
+        let Some(position) = members.iter().position(|node| *node == config.me.node) else { return };
+        let share = |whole: u64| whole.saturating_mul(position as u64) / members.len() as u64;
+        if self.turn != NEVER && !self.is_due(from) {
+            let shift = share(entries);
+            let periods = from.0.saturating_sub(shift) / entries + u64::from(from.0 >= shift);
+            self.turn =
+                LogIndex(shift.saturating_add(periods.saturating_mul(entries)).min(self.latest.0.saturating_add(entries)));
+        }
+        // No member knows the bytes before its latest snapshot. So each one has a period of its own length.
+        if bytes > 0 {
+            self.bytes_max = bytes - share(bytes) / 4;
+        }
     }
 
     /// Returns whether a snapshot of the state at an index should be taken.
     #[inline]
     pub fn is_due(&self, applied: LogIndex) -> bool {
-        applied >= self.due
+        applied >= self.turn.min(self.needed)
     }
 
     /// Lets the next snapshot be taken as soon as anything is applied.
     pub const fn take_soon(&mut self) {
-        self.due = LogIndex(1);
+        self.needed = LogIndex(1);
     }
 
     /// Lets the next snapshot be taken once this index is applied, at the latest.
     pub fn take_by(&mut self, index: LogIndex) {
-        self.due = self.due.min(index);
+        self.needed = self.needed.min(index);
     }
 
     /// Lets the next snapshot be taken as soon as it frees a further segment of the log.
@@ -48,29 +86,23 @@ impl Schedule {
 
     /// Lets no further snapshot become due by its entries.
     pub const fn take_no_more(&mut self) {
-        self.due = LogIndex(u64::MAX);
+        (self.turn, self.needed) = (NEVER, NEVER);
     }
 
     /// Notes the payload of an applied entry.
     #[inline]
     pub const fn note_applied(&mut self, bytes: u64) {
-        self.bytes_left = self.bytes_left.saturating_sub(bytes);
-        if self.bytes_left == 0 {
+        self.bytes = self.bytes.saturating_add(bytes);
+        if self.bytes >= self.bytes_max {
             self.take_soon();
         }
     }
 }
 
-/// The applied index at which the next snapshot is taken. The nodes of a cluster take theirs at different times, so that
-/// they are never all busy with it.
-pub(super) fn due_behind<S>(config: &NodeConfig<S>, last: LogIndex) -> LogIndex {
-    let entries = config.raft.snapshots.entries;
-    if entries == 0 {
-        return LogIndex(u64::MAX);
+/// The applied index by which the next snapshot is taken, whatever the node's turn.
+pub(super) const fn due_behind<S>(config: &NodeConfig<S>, last: LogIndex) -> LogIndex {
+    match config.raft.snapshots.entries {
+        0 => NEVER,
+        entries => LogIndex(last.0.saturating_add(entries)),
     }
-    let members = config.raft.membership.members();
-    let position = members.iter().position(|node| *node == config.raft.me.node).unwrap_or_default() as u64;
-    let shift = entries.saturating_mul(position) / members.len() as u64;
-    let periods = last.0.saturating_sub(shift) / entries + u64::from(last.0 >= shift);
-    LogIndex(shift.saturating_add(periods.saturating_mul(entries)).max(last.0.saturating_add(1)))
 }

@@ -22,6 +22,7 @@ use crate::types::{ClusterId, LocalTime, NodeId};
 const PATIENCE_NS: u64 = 10_000_000_000;
 
 /// The settings that the diagnosis needs.
+#[derive(Clone, Copy)]
 pub(super) struct Diagnosis {
     pub(super) cluster: ClusterId,
     pub(super) timing: Timing,
@@ -63,7 +64,7 @@ impl Diagnosis {
         answers
     }
 
-    async fn round_trip_ns<S: StateMachine, E: Env>(
+    pub(super) async fn round_trip_ns<S: StateMachine, E: Env>(
         &self,
         shared: &SharedNode<S, E>,
         node: NodeId,

@@ -37,6 +37,8 @@ pub mod tap;
 
 mod report;
 
+mod addresses;
+
 mod roster;
 
 mod halted;
@@ -104,7 +106,7 @@ use self::tap::Tap;
 use self::tasks::Tasks;
 use self::wire::Hello;
 use crate::applier::StateMachine;
-use crate::config::ConfigError;
+use crate::config::{ConfigError, Timing};
 use crate::limit::Bound;
 use crate::node::request::{Reply, Request};
 use crate::node::{Node, NodeConfig};
@@ -177,6 +179,7 @@ pub struct Server<S: StateMachine + Send + 'static, E: Env> {
     /// The tasks own it.
     roster: Weak<Roster<S, E>>,
     address: String,
+    timing: Timing,
 }
 
 impl<S: StateMachine + Send + 'static, E: Env> Drop for Server<S, E> {
@@ -212,9 +215,10 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
 
         let [entrance, answers, core, disk] = std::array::from_fn(|_| Arc::new(Tasks::new(env.clone())));
         let cluster = node.raft.cluster;
-        let diagnosis = Diagnosis { cluster, timing: node.raft.timing };
+        let timing = node.raft.timing;
+        let diagnosis = Diagnosis { cluster, timing };
         let boot = Boot { now: env.now(), entropy: env.entropy(), number };
-        let parts = Parts { env, limits, config: node, boot, tap: Box::new(tap) };
+        let parts = Parts { env, limits, peers, config: node, boot, tap: Box::new(tap) };
         let (shared, queues) = SharedNode::boot(parts);
 
         for (at, queue) in queues.into_iter().enumerate() {
@@ -223,9 +227,9 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         core.spawn(Arc::clone(&shared).keep_time());
         let hello = Hello { cluster, from: Some(me), to: me.node, boot: number };
         let roster = Arc::new(Roster::new(Arc::clone(&shared), Arc::clone(&core), hello));
-        peers.iter().for_each(|(id, address)| roster.meet(*id, Some(address)));
+        shared.peers.keys().for_each(|id| roster.meet(*id));
         let followed = Arc::clone(&roster);
-        core.spawn(async move { _ = tokio::join!(diagnosis.watch(&followed), followed.follow_members(&peers)) });
+        core.spawn(async move { _ = tokio::join!(diagnosis.watch(&followed), followed.follow_members(diagnosis)) });
         let acceptor = Acceptor {
             shared: Arc::clone(&shared),
             roster: Arc::clone(&roster),
@@ -235,7 +239,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
             sessions: Arc::new(Semaphore::new(limits.sessions_max)),
         };
         entrance.spawn(listener::listen(Arc::new(acceptor), listener));
-        Ok(Self { shared, entrance, answers, core, disk, roster: Arc::downgrade(&roster), address })
+        Ok(Self { shared, entrance, answers, core, disk, roster: Arc::downgrade(&roster), address, timing })
     }
 
     /// The address at which it listens, with the port that was chosen if 0 was asked for.
@@ -318,14 +322,14 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
     }
 
     /// Stops the server: it accepts no more requests, answers the accepted ones, and ends all tasks. If no task is left, the
-    /// state machine is dropped too.
+    /// state machine is dropped too. A leader hands over as a part of the first step, so that the others need no election timeout.
     ///
     /// Each of these three steps may take [`Limits::drain_ns`], even if a client, a peer or the disk is slow. A request
     /// without an answer by then is answered [`Reply::Unknown`].
     pub async fn shutdown(self) -> Shutdown {
         let (env, limits) = (&self.shared.env.clone(), self.shared.limits);
         self.shared.stop_requests();
-        let answered = within(env, limits.drain_ns, self.shared.all_answered()).await;
+        let answered = self.drain().await;
         self.shared.give_up_requests();
         self.entrance.abort_all();
         let handed_over = async {
@@ -354,6 +358,19 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         let live: usize = all_tasks.iter().map(|tasks| tasks.live()).sum();
         let has_machine = live == 0 || node.upgrade().is_some_and(|node| node.applies());
         Shutdown { drained, tasks_left: live + usize::from(has_machine) }
+    }
+
+    /// Answers the accepted requests, and hands the leadership over. Returns whether all were answered in time.
+    async fn drain(&self) -> bool {
+        let (shared, env) = (&self.shared, &self.shared.env);
+        let in_order = async {
+            // A change may wait for ever, and the cluster takes no commands while this node leads.
+            within(env, self.timing.election_timeout_min_ns, shared.all_answered()).await;
+            shared.clients_answered().await;
+            shared.hand_over(self.timing.election_timeout_max_ns).await;
+            shared.all_answered().await;
+        };
+        within(env, shared.limits.drain_ns, in_order).await || within(env, 0, shared.all_answered()).await
     }
 }
 

@@ -20,6 +20,7 @@ use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
 
+use super::addresses::Addresses;
 use super::backoff::Backoff;
 use super::connection::{self, Link};
 use super::dialling::{self, Handshake, Trouble};
@@ -36,28 +37,31 @@ use crate::types::{LocalTime, NodeId};
 
 /// The part of a peer that its task shares: the listener leaves connections here, and the log names another address.
 pub(super) struct PeerSlot<E: Env> {
-    /// `None` for a member of which the log knows nothing yet. Only that member can dial.
-    address: Mutex<Option<String>>,
+    addresses: Mutex<Addresses>,
     /// The latest connection that the peer has dialled and that was not taken yet.
     waiting: Mutex<Option<Identified<E>>>,
-    /// Notified when a connection waits, and when the first address is known.
+    /// Notified when a connection waits, and when there is an address to dial again.
     offered: Notify,
 }
 
 impl<E: Env> PeerSlot<E> {
-    pub(super) fn new(address: Option<&str>) -> Self {
-        Self { address: Mutex::new(address.map(str::to_owned)), waiting: Mutex::new(None), offered: Notify::new() }
+    pub(super) fn new(addresses: Addresses) -> Self {
+        Self { addresses: Mutex::new(addresses), waiting: Mutex::new(None), offered: Notify::new() }
     }
 
-    pub(super) fn address(&self) -> Option<String> {
-        lock(&self.address).clone()
+    pub(super) fn addresses(&self) -> Addresses {
+        lock(&self.addresses).clone()
     }
 
-    /// Changes the address for the next dial.
-    pub(super) fn move_to(&self, address: &str) {
-        if lock(&self.address).replace(address.to_owned()).is_none() {
+    /// Changes the addresses for the next dial.
+    pub(super) fn change<R>(&self, change: impl FnOnce(&mut Addresses) -> R) -> R {
+        let addresses = &mut *lock(&self.addresses);
+        let had_none = addresses.to_dial().is_empty();
+        let result = change(addresses);
+        if had_none && !addresses.to_dial().is_empty() {
             self.offered.notify_one();
         }
+        result
     }
 
     /// Leaves a connection for the peer's task. It replaces an older one that still waits.
@@ -81,7 +85,7 @@ impl<E: Env> PeerSlot<E> {
 
     /// Waits until the peer can be dialled, or returns the connection that it has dialled before.
     async fn next_without_address(&self) -> Option<Identified<E>> {
-        while lock(&self.address).is_none() {
+        while lock(&self.addresses).to_dial().is_empty() {
             if let Some(identified) = self.take() {
                 return Some(identified);
             }
@@ -167,15 +171,26 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
         }
     }
 
-    /// Dials until either side has reached the other.
+    /// Waits until either side has reached the other.
     async fn connect(&self, backoff: &mut Backoff) -> Identified<E> {
-        if let Some(identified) = self.slot.next_without_address().await {
-            self.lanes.peer_answered();
-            return identified;
+        loop {
+            let identified = match self.slot.next_without_address().await {
+                None => self.dial_on(backoff).await,
+                theirs => theirs,
+            };
+            if let Some(identified) = identified {
+                self.lanes.peer_answered();
+                return identified;
+            }
+            backoff.reset();
         }
+    }
+
+    /// Dials until either side has reached the other. `None` if the peer is no member any more.
+    async fn dial_on(&self, backoff: &mut Backoff) -> Option<Identified<E>> {
         let (shared, who) = (&self.shared, (self.shared.me, self.id));
         let mut outage = Outage::new(shared.env.now(), shared.limits.breaker_failures.get());
-        loop {
+        while !self.slot.addresses().to_dial().is_empty() {
             let identified = match self.try_connect().await {
                 Ok(identified) => Some(identified),
                 Err(trouble) => {
@@ -183,12 +198,12 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
                     self.pause(backoff).await
                 }
             };
-            if let Some(identified) = identified {
+            if identified.is_some() {
                 outage.ended(who, shared.env.now());
-                self.lanes.peer_answered();
                 return identified;
             }
         }
+        None
     }
 
     async fn try_connect(&self) -> Result<Identified<E>, Trouble> {
@@ -219,10 +234,18 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
         let greet = |stream| async move {
             handshake::dialled(stream, &self.hello, &self.shared).await.map_or(Handshake::End, Handshake::Right)
         };
-        let address = self.slot.address().unwrap_or_default();
-        let reached = dialling::reach(&self.shared.env, &address, self.shared.limits.handshake_ns, greet).await;
-        add(&self.shared.counters.dial_failures, u64::from(reached.is_err()));
-        reached
+        let mut first = None;
+        for address in self.slot.addresses().to_dial() {
+            match dialling::reach(&self.shared.env, &address, self.shared.limits.handshake_ns, greet).await {
+                Ok(identified) => {
+                    self.slot.change(|addresses| addresses.reached(address));
+                    return Ok(identified);
+                }
+                Err(trouble) => _ = first.get_or_insert(trouble),
+            }
+        }
+        add(&self.shared.counters.dial_failures, 1);
+        Err(first.unwrap_or_else(|| Trouble::Name { name: format!("node {}", self.id), error: "it is no member".to_owned() }))
     }
 
     /// Waits before the next dial. A connection from the peer ends the pause.

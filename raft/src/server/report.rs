@@ -10,7 +10,7 @@ use std::fmt;
 
 use super::dialling::Trouble;
 use crate::observation::{Audience, Observation};
-use crate::types::{LocalTime, NodeId, Term};
+use crate::types::{LocalTime, LogIndex, NodeId, Term};
 
 /// The time without a leader before a warning, in longest election timeouts. Most elections need one or two.
 const PATIENCE_TIMEOUTS: u64 = 5;
@@ -118,6 +118,21 @@ pub(super) fn tell(node: NodeId, observation: &Observation) {
         Audience::Alarmed(text) => tracing::error!(target: "squall", node, node_says = %observation, "{text}"),
         Audience::Requests | Audience::Developers => {}
     }
+}
+
+/// Logs that a node knows of its removal.
+#[cold]
+pub(super) fn tell_of_removal(node: NodeId, since: LogIndex) {
+    tracing::warn!(target: "squall", node = node.0, "node {node} was removed from the cluster: it is no member from entry {since} on, and can be shut down");
+}
+
+/// Logs that the address of a member in the log does not lead to that member.
+pub(super) fn tell_of_wrong_address((node, peer): (NodeId, NodeId), address: &str, trouble: &Trouble) {
+    tracing::warn!(
+        target: "squall",
+        node = node.0,
+        "the log names {address} as the address of node {peer}, which is not there: {trouble}; move the node, or correct the address with `Change::at`"
+    );
 }
 
 /// A span of time in readable units.

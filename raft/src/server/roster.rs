@@ -1,19 +1,21 @@
 //! The peers of a server: those of its settings, and the members whose addresses stand in the log.
 //!
-//! An address in the log takes the place of one in the settings. It serves from the next connection on.
-//! A peer that is no member any more stays, because it may come back.
+//! Only members are dialled. A peer that is no member any more may still connect, because it may not know of its removal.
 //!
 //! A member that has missed a change does not know the new members, and one of them may lead. So a server without a leader also lets
 //! nodes of its cluster in that it does not know. It learns their addresses from the log that they bring.
-//! Not here: the connection to a peer ([`super::peer`]).
+//! Not here: the connection to a peer ([`super::peer`]), the order of its addresses ([`super::addresses`]).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
+use super::addresses::Addresses;
 use super::breaker::Breaker;
+use super::diagnosis::Diagnosis;
 use super::env::Env;
 use super::lanes::Lanes;
 use super::peer::{Peer, PeerSlot};
+use super::report;
 use super::shared_node::SharedNode;
 use super::tasks::{Tasks, lock};
 use super::wire::Hello;
@@ -50,29 +52,30 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
             let members = node.core().map(crate::core::Core::membership);
             let is_voter = |id: NodeId| members.is_none_or(|members| members.is_voter(id));
             let peers = lock(&self.peers);
-            peers.iter().filter(|(id, _)| is_voter(**id)).filter_map(|(id, slot)| Some((*id, slot.address()?))).collect()
+            peers
+                .iter()
+                .filter(|(id, _)| is_voter(**id))
+                .filter_map(|(id, slot)| Some((*id, slot.addresses().to_dial().into_iter().next()?)))
+                .collect()
         })
     }
 
     /// Returns whether a node that has dialled is a peer. It may become one now.
     pub(super) fn admit(&self, id: NodeId) -> bool {
-        let has_room = || lock(&self.peers).values().filter(|slot| slot.address().is_none()).count() < UNKNOWN_MAX;
+        let has_room = || lock(&self.peers).values().filter(|slot| slot.addresses().named().is_none()).count() < UNKNOWN_MAX;
         if self.slot(id).is_none() && self.shared.leaderless_since().is_some() && has_room() {
-            self.meet(id, None);
+            self.meet(id);
         }
         self.slot(id).is_some()
     }
 
-    /// Notes a peer's address, and begins to keep a connection to a peer that is new.
-    pub(super) fn meet(&self, id: NodeId, address: Option<&str>) {
-        if id == self.shared.me {
+    /// Begins to keep a connection to a peer, if it is new.
+    pub(super) fn meet(&self, id: NodeId) {
+        let mut peers = lock(&self.peers);
+        if id == self.shared.me || peers.contains_key(&id) {
             return;
         }
-        let mut peers = lock(&self.peers);
-        if let Some(slot) = peers.get(&id) {
-            return address.into_iter().for_each(|address| slot.move_to(address));
-        }
-        let slot = Arc::new(PeerSlot::new(address));
+        let slot = Arc::new(PeerSlot::new(Addresses::new(self.shared.peers.get(&id).cloned())));
         peers.insert(id, Arc::clone(&slot));
         self.shared.env.keep_descriptors(self.shared.limits.descriptors_kept(peers.len()));
         drop(peers);
@@ -93,25 +96,39 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
             let Some(members) = node.core().map(crate::core::Core::membership) else { return Ok(()) };
             for id in members.members().into_iter().filter(|id| *id != self.shared.me) {
                 let Some(expected) = members.address(id) else { continue };
-                let found = self.slot(id).and_then(|slot| slot.address());
+                let found = self.slot(id).and_then(|slot| slot.addresses().named().map(str::to_owned));
                 ensure!(found.as_deref() == Some(expected), "found {found:?} as the address of node {id}, expected {expected}");
             }
             Ok(())
         })
     }
 
-    /// Follows the addresses in the log, for ever. The `settings` count again if the entry with an address is replaced.
-    pub(super) async fn follow_members(&self, settings: &BTreeMap<NodeId, String>) {
+    /// Follows the members and their addresses in the log, for ever.
+    pub(super) async fn follow_members(&self, diagnosis: Diagnosis) {
         loop {
             let changed = self.shared.members_changed.notified();
-            let known: Vec<(NodeId, String)> = self.shared.look(|node| {
-                let Some(members) = node.core().map(crate::core::Core::membership) else { return Vec::new() };
-                let named =
-                    |id: NodeId| Some((id, members.address(id).or_else(|| settings.get(&id).map(String::as_str))?.to_owned()));
-                members.members().into_iter().filter_map(named).collect()
-            });
-            known.iter().for_each(|(id, address)| self.meet(*id, Some(address)));
+            if let Some(members) = self.shared.look(|node| node.core().map(|core| core.membership().clone())) {
+                members.members().into_iter().for_each(|id| self.meet(id));
+                let peers = lock(&self.peers).clone();
+                for (id, slot) in peers {
+                    let address = members.address(id);
+                    let has_moved = slot.change(|addresses| addresses.follow_log(members.contains(id), address));
+                    if let Some(address) = address.filter(|_| has_moved) {
+                        self.try_address(diagnosis, id, address.to_owned());
+                    }
+                }
+            }
             changed.await;
         }
+    }
+
+    /// Warns if a member is not at its new address. The present connection would hide that for as long as it lasts.
+    fn try_address(&self, diagnosis: Diagnosis, id: NodeId, address: String) {
+        let shared = Arc::clone(&self.shared);
+        self.tasks.spawn(async move {
+            if let Err(trouble) = diagnosis.round_trip_ns(&shared, id, &address).await {
+                report::tell_of_wrong_address((shared.me, id), &address, &trouble);
+            }
+        });
     }
 }

@@ -28,9 +28,11 @@ use super::tap::Tap;
 use super::waiting::{Asked, Waiting};
 use crate::applier::StateMachine;
 use crate::core::audit::ensure;
+use crate::core::role::Role;
+use crate::membership::ChangeError;
 use crate::message::Body;
 use crate::node::request::{Refused, Reply, Request};
-use crate::node::{Node, NodeConfig};
+use crate::node::{Backlog, Node, NodeConfig};
 use crate::observation::Observation;
 use crate::process::{Boot, DiskOp, Effect, Effects, Input, OpId, Process, RequestId};
 use crate::types::{LocalTime, LogIndex, NodeId, Term};
@@ -40,6 +42,8 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     pub(super) me: NodeId,
     pub(super) env: E,
     pub(super) limits: Limits,
+    /// The addresses in the settings.
+    pub(super) peers: BTreeMap<NodeId, String>,
     pub(super) counters: Counters,
     #[cfg(feature = "mutants")]
     pub(super) bug: Option<crate::mutants::Mutant>,
@@ -59,7 +63,7 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     /// The queue for snapshots, which may be the same.
     snapshots: mpsc::Sender<(OpId, DiskOp)>,
     alarm: Alarm,
-    /// Notified when the node has halted. Also notified when it accepts no more requests and has answered the last one.
+    /// Notified when the node has halted. Also notified after each input while it accepts no more requests.
     changed: Notify,
     /// Notified when the log names other members, or other facts about them.
     pub(super) members_changed: Notify,
@@ -96,6 +100,8 @@ pub(super) struct NodeState<S: StateMachine> {
     /// The threads that wait for a look at the state machine.
     pub(super) inspectors: usize,
     leadership: Leadership,
+    /// True if the node's removal was logged.
+    is_removed: bool,
 }
 
 impl<S: StateMachine> NodeState<S> {
@@ -129,6 +135,7 @@ impl Drop for TellOfPanic<'_> {
 pub(super) struct Parts<S: StateMachine, E: Env> {
     pub(super) env: E,
     pub(super) limits: Limits,
+    pub(super) peers: BTreeMap<NodeId, String>,
     pub(super) config: NodeConfig<S>,
     pub(super) boot: Boot,
     pub(super) tap: Box<dyn Tap<S>>,
@@ -137,7 +144,7 @@ pub(super) struct Parts<S: StateMachine, E: Env> {
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Boots the node. The first queue holds its first disk operations. The second one is for snapshots, if the environment has two.
     pub(super) fn boot(parts: Parts<S, E>) -> (Arc<Self>, Vec<DiskQueue<E>>) {
-        let Parts { env, limits, config, boot, tap } = parts;
+        let Parts { env, limits, peers, config, boot, tap } = parts;
         let (disk, queue) = mpsc::channel(limits.disk_ops_max.saturating_add(SNAPSHOT_OPS));
         let (mut snapshots, mut queues) = (disk.clone(), vec![(env.clone(), queue)]);
         if let Some(beside) = env.disk_beside() {
@@ -170,11 +177,13 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             applies,
             inspectors: 0,
             leadership,
+            is_removed: false,
         };
         let shared = Arc::new_cyclic(|this| Self {
             me,
             env,
             limits,
+            peers,
             counters: Counters::default(),
             #[cfg(feature = "mutants")]
             bug,
@@ -292,12 +301,31 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let mut more = true;
         while more {
             let state = &mut *self.state();
-            let batch;
+            let mut batch;
             (batch, more) = self.waiting.take(&self.limits);
+            self.refuse_unreachable(&mut batch, state);
             add(&self.counters.batches, u64::from(batch.len() > 1));
             add(&self.counters.batches_full, u64::from(more));
             if let Some(input) = self.open(batch, state) {
                 self.hand(input, state);
+            }
+        }
+    }
+
+    /// Refuses changes that add a node without an address. Such a node would never catch up.
+    fn refuse_unreachable(&self, batch: &mut Vec<Asked>, state: &NodeState<S>) {
+        let unreachable = |request: &Request| {
+            let Request::Change(change) = request else { return None };
+            let core = state.node.core().filter(|core| core.leader() == Some(self.me) && state.halted.is_none())?;
+            let next = change.apply_to(core.membership()).ok()?;
+            let gains =
+                |node: &NodeId| !core.membership().contains(*node) || next.is_voter(*node) && !core.membership().is_voter(*node);
+            let is_known = |node: &NodeId| *node == self.me || next.address(*node).is_some() || self.peers.contains_key(node);
+            next.members().into_iter().filter(gains).find(|node| !is_known(node))
+        };
+        for (request, reply_to) in batch.extract_if(.., |(request, _)| unreachable(request).is_some()) {
+            if let Some(node) = unreachable(&request) {
+                reply_to.send(Answer::Reply(Reply::NotChanged(ChangeError::NoAddress(node)), None));
             }
         }
     }
@@ -384,7 +412,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 reply_to.send(Answer::Query(id, query));
             }
         }
-        if state.stopping && state.open.is_empty() {
+        if state.stopping {
             self.changed.notify_waiters();
         }
         self.tell_who_leads(now, state);
@@ -399,6 +427,9 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let since = (since, core.log().term_at(since));
         if state.members_since.replace(since) != Some(since) {
             self.members_changed.notify_one();
+        }
+        if std::mem::replace(&mut state.is_removed, core.is_removed()) != state.is_removed && state.is_removed {
+            report::tell_of_removal(self.me, since.0);
         }
         match state.leadership.look(now, core.hard_state().term, core.leader()) {
             None => {}
@@ -471,6 +502,31 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Waits until every accepted request has its answer.
     pub(super) async fn all_answered(&self) {
         self.until(|state| state.open.is_empty()).await;
+    }
+
+    /// Waits until no command and no query waits. An operator's request may still do so.
+    pub(super) async fn clients_answered(&self) {
+        let waits = |Backlog { writes, reads, .. }| writes + reads > 0;
+        self.until(|state| state.open.is_empty() || !waits(state.node.backlog())).await;
+    }
+
+    /// Hands the leadership over, if the node has it, and waits for the end of that.
+    pub(super) async fn hand_over(&self, within_ns: u64) {
+        // `None` if the node does not lead.
+        let hands_over = |state: &NodeState<S>| match state.node.core().filter(|_| state.halted.is_none())?.role() {
+            Role::Leader(leader) => Some(leader.handover.is_some()),
+            Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => None,
+        };
+        {
+            let _told = self.tell_of_panic();
+            let state = &mut *self.state();
+            if hands_over(state).is_some() {
+                state.next_request += 1;
+                let request = Request::HandOver { to: None, within_ns };
+                self.hand(Input::Request { id: RequestId(state.next_request), request }, state);
+            }
+        }
+        self.until(|state| hands_over(state) != Some(true)).await;
     }
 
     /// Waits until the node has halted.

@@ -5,12 +5,35 @@ use squall_raft::entry::{Entry, Payload};
 use squall_raft::membership::{Change, ChangeError, Configuration, ConfigurationError};
 use squall_raft::message::Body;
 use squall_raft::node::request::{Refused, Reply, Request};
-use squall_raft::process::Input;
+use squall_raft::observation::Observation;
+use squall_raft::process::{DiskOp, Input, OpId};
 use squall_raft::store::configuration::encode_configuration;
 use squall_raft::types::{NodeId, SessionId};
 
 use crate::group::{ALL, Group};
 use crate::member::{Event, command};
+
+/// Hears everything but appends that name members.
+pub const NO_CHANGES: fn(&Body) -> bool = |body| !matches!(body, Body::Append { entries, .. } if entries.iter().any(|entry| matches!(entry.payload, Payload::Configuration(_))));
+
+/// Lets at least so many milliseconds pass.
+pub fn pass_ms(group: &mut Group, ms: u64) {
+    let until = group.members[0].boot.now.plus_ns(ms * 1_000_000);
+    group.deliver();
+    while group.members[0].boot.now < until {
+        group.tick();
+    }
+}
+
+/// Lets a member's disk hang in the write of what the first member has just sent. Returns the operations that do not end.
+pub fn hang(group: &mut Group, at: usize) -> Vec<(OpId, DiskOp)> {
+    let me = group.members[at].config.raft.me.node;
+    let (its, others) = group.members[0].sent.drain(..).partition(|message| message.envelope.to.node == me);
+    group.members[0].sent = others;
+    its.into_iter().for_each(|message| group.members[at].input(Input::Message { from: node(1), message }));
+    assert!(!group.members[at].disk.is_empty(), "found no write");
+    group.members[at].disk.drain(..).collect()
+}
 
 /// Three members with a command, of which the first one leads.
 fn three() -> Group {
@@ -188,7 +211,7 @@ fn the_next_leader_finishes_what_it_finds() {
 #[test]
 fn a_change_that_is_lost_with_its_entry_counts_no_more() {
     let mut group = three();
-    group.hears = |body| !matches!(body, Body::Append { .. });
+    group.hears = NO_CHANGES;
     group.members[0].ask(9, Request::Change(Change::default().without(node(3))));
     group.deliver();
     assert_eq!((voters(&group, 0), voters(&group, 1)), (vec![1, 2], vec![1, 2, 3]));
@@ -212,7 +235,7 @@ fn a_member_that_finds_its_own_removal_after_a_restart_still_campaigns() {
     pass(&mut group, 9);
     (group.is_down[1], group.is_down[2]) = (true, true);
     group.lead(3);
-    group.hears = |body| !matches!(body, Body::Append { .. });
+    group.hears = NO_CHANGES;
     group.members[3].ask(9, Request::Change(Change::default().without(node(4))));
     group.deliver();
     assert_eq!((voters(&group, 0), voters(&group, 3)), (vec![1, 4], vec![1]));
@@ -311,4 +334,89 @@ fn a_learner_of_an_older_release_can_be_removed() {
     group.members[0].node.meet_changes(node(4), false);
     assert_eq!(change(&mut group, Change::default().without(node(3))), Reply::NotChanged(ChangeError::OlderRelease(node(4))));
     assert!(matches!(change(&mut group, Change::default().without(node(4))), Reply::Changed { .. }));
+}
+
+/// The disk hangs in an idle cluster, so its node lacks nothing.
+#[test]
+fn no_removal_relies_on_a_voter_that_stores_nothing() {
+    let mut group = three();
+    group.members[0].ask(9, Request::Change(Change::default().without(node(2))));
+    hang(&mut group, 2);
+    group.deliver();
+    write(&mut group, 2, b"-two-");
+    pass_ms(&mut group, 2_000);
+    assert!(group.members[0].events().contains(&Event::Replied(9, Reply::NotChanged(ChangeError::Silent(vec![node(3)])))));
+    assert!(matches!(change(&mut group, Change::default().without(node(3))), Reply::Changed { .. }));
+    assert_eq!(voters(&group, 0), [1, 2]);
+}
+
+#[test]
+fn a_learner_whose_disk_hangs_gets_no_vote() {
+    let mut group = three();
+    assert!(matches!(change(&mut group, Change::default().learner(node(2)).without(node(3))), Reply::Changed { .. }));
+    group.members[0].ask(9, Request::Change(Change::default().voter(node(2))));
+    let hung = hang(&mut group, 1);
+    pass_ms(&mut group, 2_000);
+    write(&mut group, 2, b"-two-");
+    assert_eq!(voters(&group, 0), [1]);
+    group.members[1].disk.extend(hung);
+    pass_ms(&mut group, 200);
+    assert_eq!(voters(&group, 0), [1, 2]);
+}
+
+#[test]
+fn a_promotion_that_waits_can_be_taken_back() {
+    let mut group = three();
+    group.join(3);
+    group.is_down[3] = true;
+    group.members[0].ask(8, Request::Change(Change::default().voter(node(4))));
+    pass_ms(&mut group, 500);
+    assert_eq!(change(&mut group, Change::default().voter(node(2))), Reply::NotChanged(ChangeError::Nothing));
+    group.members[0].ask(9, Request::Change(Change::default().learner(node(4))));
+    group.is_down[3] = false;
+    pass_ms(&mut group, 500);
+    let events = group.members[0].events();
+    assert!(events.contains(&Event::Replied(8, Reply::NotChanged(ChangeError::Replaced))), "{events:?}");
+    assert!(events.iter().any(|event| matches!(event, Event::Replied(9, Reply::Changed { .. }))), "{events:?}");
+    assert_eq!((voters(&group, 0), group.told(3)), (vec![1, 2, 3], &b"-one-"[..]));
+}
+
+#[test]
+fn a_node_learns_of_its_removal() {
+    let is_removed = |group: &Group, at: usize| group.members[at].node.core().expect("it runs").is_removed();
+    let mut group = three();
+    group.join(3);
+    assert!(!is_removed(&group, 3), "it has not joined yet");
+    assert!(matches!(change(&mut group, Change::default().learner(node(4))), Reply::Changed { .. }));
+    pass_ms(&mut group, 200);
+    assert!(matches!(change(&mut group, Change::default().without(node(4))), Reply::Changed { .. }));
+    assert!(is_removed(&group, 3), "a learner never asks");
+    group.is_down[2] = true;
+    assert!(matches!(change(&mut group, Change::default().without(node(3))), Reply::Changed { .. }));
+    pass_ms(&mut group, 1_000);
+    write(&mut group, 2, b"-two-");
+    group.restart(2);
+    group.is_down[2] = false;
+    pass_ms(&mut group, 1_000);
+    assert!(is_removed(&group, 2) && !is_removed(&group, 1), "it was down");
+    assert_eq!(group.told(2), b"-one-");
+}
+
+/// This state machine has no snapshots, so each member reports its first attempt as dropped.
+#[test]
+fn members_that_joined_later_take_their_snapshots_in_turn() {
+    let mut group = Group::new(1);
+    (0..3).for_each(|_| group.join(1));
+    for at in 0..4 {
+        group.members[at].config.raft.snapshots.entries = 40;
+        group.restart(at);
+    }
+    assert_eq!(group.leader(99), Some(0));
+    group.members[0].ask(1, Request::Register);
+    let join = (2..=4).map(node).fold(Change::default(), Change::voter);
+    assert!(matches!(change(&mut group, join), Reply::Changed { .. }));
+    (1..=40).for_each(|sequence| write(&mut group, sequence, b"-"));
+    let attempt = |seen: &Observation| if let Observation::SnapshotDropped { last } = seen { Some(last.index.0) } else { None };
+    let attempts: Vec<_> = group.members.iter().filter_map(|member| member.observed.iter().find_map(attempt)).collect();
+    assert_eq!(attempts, [40, 10, 20, 30]);
 }

@@ -5,11 +5,12 @@ use squall_raft::core::role::Role;
 use squall_raft::membership::Change;
 use squall_raft::message::Body;
 use squall_raft::node::request::{Refused, Reply, Request};
-use squall_raft::process::Effects;
+use squall_raft::process::{Effects, Input};
 use squall_raft::types::{NodeId, SessionId};
 
 use crate::group::{ALL, Group};
 use crate::member::{Event, command};
+use crate::membership::{NO_CHANGES, pass_ms};
 
 const WITNESS: usize = 3;
 
@@ -71,12 +72,12 @@ fn a_witness_leads_until_a_replica_has_its_log() {
 #[test]
 fn a_witness_that_finds_its_removal_leads_like_any_witness() {
     let mut group = with_witness();
-    group.is_down[1] = true;
+    group.loses = |message| message.envelope.to.node == NodeId(2) && !NO_CHANGES(&message.body);
     group.members[0].ask(9, Request::Change(Change::default().without(NodeId(4))));
     group.deliver();
     let core = |group: &Group| group.members[WITNESS].node.core().expect("it runs").clone();
     assert!(!core(&group).membership().contains(NodeId(4)));
-    group.is_down[1] = false;
+    group.loses = |_| false;
     group.restart(0);
     group.hears = |body| !matches!(body, Body::TakeOver {});
     for _ in 0..9 {
@@ -192,7 +193,7 @@ fn a_node_that_turns_out_to_be_a_witness_goes_on_with_its_jobs() {
     assert_eq!(group.members[WITNESS].node.applied(), committed, "it needs no further heartbeat");
 }
 
-/// Node 2 ignores the order, as a replica does that has lost its state.
+/// Node 1 ignores the order, as a replica does that has lost its state.
 #[test]
 fn a_witness_asks_another_replica_if_one_does_not_take_over() {
     let mut group = with_witness();
@@ -207,13 +208,13 @@ fn a_witness_asks_another_replica_if_one_does_not_take_over() {
     group.wake(WITNESS);
     assert!(matches!(core(&group, WITNESS).role(), Role::Leader(_)));
     group.hears = ALL;
-    group.loses = |message| message.envelope.to.node == NodeId(2) && matches!(message.body, Body::TakeOver {});
-    for _ in 0..2 {
+    group.loses = |message| message.envelope.to.node == NodeId(1) && matches!(message.body, Body::TakeOver {});
+    for _ in 0..4 {
         if matches!(core(&group, WITNESS).role(), Role::Leader(_)) {
             group.wake(WITNESS);
         }
     }
-    assert!(matches!(core(&group, 0).role(), Role::Leader(_)));
+    assert!(matches!(core(&group, 1).role(), Role::Leader(_)));
 }
 
 /// The replica that is left lacks the entries behind the damaged one.
@@ -232,4 +233,80 @@ fn a_damaged_witness_keeps_the_entries_behind_the_damage() {
     group.restart(WITNESS);
     assert_eq!(group.leader(99), Some(1));
     assert_eq!(group.told(1), b"-one--two-");
+}
+
+/// The last entry that the witness purges behind a new snapshot.
+fn purged(group: &mut Group, witness: usize) -> u64 {
+    pass_ms(group, 200);
+    assert!(matches!(answer(group, witness, Request::Snapshot), Reply::SnapshotTaken { .. }));
+    group.members[witness].node.core().expect("it runs").log().head().index.0
+}
+
+#[test]
+fn a_witness_keeps_what_only_one_replica_has() {
+    let mut group = with_witness();
+    let shared = group.members[0].node.applied().0;
+    group.is_down[1] = true;
+    (1..=3).for_each(|sequence| write(&mut group, 0, sequence, b"-"));
+    assert_eq!(purged(&mut group, WITNESS), shared);
+    group.restart(WITNESS);
+    (4..=6).for_each(|sequence| write(&mut group, 0, sequence, b"+"));
+    assert_eq!(purged(&mut group, WITNESS), shared, "also after a restart");
+    (group.is_down[0], group.is_down[1]) = (true, false);
+    assert_eq!(group.leader(99), Some(1));
+    assert_eq!(group.told(1), b"---+++");
+    group.is_down[0] = false;
+    assert!(purged(&mut group, WITNESS) > shared + 6, "both replicas have the entries");
+}
+
+/// Four replicas, of which the first one leads, and node 5 as a witness.
+fn five() -> Group {
+    let mut group = Group::new(4);
+    group.lead(0);
+    answer(&mut group, 0, Request::Register);
+    group.join(4);
+    assert!(matches!(answer(&mut group, 0, Request::Change(Change::default().witness(NodeId(5)))), Reply::Changed { .. }));
+    group
+}
+
+#[test]
+fn a_witness_purges_what_a_replica_of_every_quorum_has() {
+    let mut group = five();
+    group.is_down[3] = true;
+    write(&mut group, 0, 1, b"-");
+    let shared = group.members[0].node.applied().0;
+    group.is_down[2] = true;
+    (2..=3).for_each(|sequence| write(&mut group, 0, sequence, b"-"));
+    assert_eq!(purged(&mut group, 4), shared);
+}
+
+/// All messages take the same time, so all replicas get the whole log before an order arrives.
+#[test]
+fn a_witness_tells_one_replica_at_a_time() {
+    let mut group = five();
+    group.is_down[0] = true;
+    (1..4).for_each(|at| group.restart(at));
+    let mut ordered = Vec::new();
+    for _ in 0..3 {
+        let witness = &mut group.members[4];
+        if ordered.is_empty() {
+            witness.tick();
+        }
+        let now = witness.boot.now;
+        for _ in 0..9 {
+            group.members.iter_mut().for_each(|member| member.disk_works());
+            for message in group.members.iter_mut().flat_map(|member| member.sent.drain(..)).collect::<Vec<_>>() {
+                let (from, to) = (message.envelope.from.node, message.envelope.to.node);
+                ordered.extend(matches!(message.body, Body::TakeOver {}).then_some(to));
+                let member = &mut group.members[usize::try_from(to.0).expect("a few") - 1];
+                member.boot.now = now;
+                if to != NodeId(1) {
+                    member.input(Input::Message { from, message });
+                }
+            }
+        }
+    }
+    ordered.dedup();
+    assert_eq!(ordered, [NodeId(2)]);
+    assert_eq!(group.leader(1), Some(1));
 }

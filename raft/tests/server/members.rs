@@ -2,12 +2,13 @@
 
 use squall_raft::applier::Applier;
 use squall_raft::applier::kv::Operation;
-use squall_raft::membership::{Change, Configuration};
+use squall_raft::membership::{Change, ChangeError, Configuration};
 use squall_raft::node::request::{Reply, Request};
 use squall_raft::types::NodeId;
 
 use crate::setup::{
-    Setup, addresses, ask, client_env, connect, folder, in_time, leader, no_task_is_left, read, register, until, value, write,
+    HOUR, Setup, addresses, ask, client_env, connect, folder, in_time, leader, no_task_is_left, read, register, until, value,
+    write,
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -68,6 +69,9 @@ async fn a_new_member_is_found_by_the_address_in_the_log() {
     let session = register(&to_leader).await;
     write(&to_leader, session, 1, "k", b"one").await;
 
+    for change in [Change::default().voter(NodeId(3)), Change::default().learner(NodeId(3))] {
+        assert_eq!(ask(&to_leader, &Request::Change(change)).await, Reply::NotChanged(ChangeError::NoAddress(NodeId(3))));
+    }
     let change = Change::default().voter(NodeId(3)).at(NodeId(3), addresses[2].as_str());
     let reply = in_time("another member", to_leader.call(Request::Change(change))).await;
     assert!(matches!(reply, Ok(Reply::Changed { .. })), "{reply:?}");
@@ -130,4 +134,32 @@ async fn a_member_with_the_number_0_is_told_what_its_peers_know() {
     until("a commit", || servers[1].look(|node| node.applied().0 > 0)).await;
     let reply = in_time("a change", servers[0].call(Request::Change(Change::default().without(NodeId(1))))).await;
     assert!(matches!(reply, Reply::Changed { .. }), "{reply:?}");
+}
+
+/// The others' election timers are an hour long, so only a handover can give them a leader.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_hands_over_when_it_is_shut_down() {
+    let (folder, addresses) = (folder("shutdown-hands-over"), addresses::<4>());
+    let mut servers = Vec::new();
+    for id in 1..=3 {
+        let mut setup = Setup::voter(id, &addresses[..3]);
+        setup.limits.drain_ns = HOUR;
+        if id > 1 {
+            let timing = &mut setup.raft.timing;
+            (timing.election_timeout_min_ns, timing.election_timeout_max_ns, timing.disk_stall_ns) = (HOUR - 1, HOUR, HOUR);
+        }
+        servers.push(setup.start(&folder.join(format!("node-{id}"))).await);
+    }
+    until("a commit", || servers.iter().all(|server| server.look(|node| node.applied().0 > 0))).await;
+    // This change waits for ever.
+    let to_leader = connect(&client_env(&folder), 1, &addresses[0]);
+    let join = Request::Change(Change::default().voter(NodeId(4)).at(NodeId(4), addresses[3].as_str()));
+    let first = servers.remove(0);
+    let stop = async {
+        until("a learner", || first.look(|node| node.core().is_some_and(|core| core.membership().contains(NodeId(4))))).await;
+        in_time("a shutdown", first.shutdown()).await
+    };
+    let (reply, shutdown) = tokio::join!(to_leader.call(join), stop);
+    assert!(matches!(reply, Ok(Reply::Unknown)) && shutdown.drained, "{reply:?}, {shutdown:?}");
+    until("another leader", || leader(&servers[0]).is_some_and(|leader| leader != NodeId(1))).await;
 }

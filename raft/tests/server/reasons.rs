@@ -5,7 +5,10 @@ use std::sync::{Mutex, Once};
 use std::time::Duration;
 
 use squall_raft::config::Timing;
+use squall_raft::membership::Change;
+use squall_raft::node::request::{Reply, Request};
 use squall_raft::server::limits::Limits;
+use squall_raft::types::NodeId;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
@@ -155,4 +158,37 @@ async fn a_server_whose_log_is_damaged_names_the_place_and_the_next_command() {
         assert!(why.contains(part), "found {why:?}, expected {part:?}");
     }
     log.until(&["ERROR", &why]).await;
+}
+
+/// Node 2 has a wrong address of node 1, so only node 1 can dial.
+#[tokio::test]
+async fn a_wrong_address_in_the_log_is_reported_and_hides_no_right_one() {
+    let (log, folder, [one, two, nobody]) = (Log::listen(), folder("wrong-address"), addresses::<3>());
+    let first = Setup { listen: one, ..Setup::with_learner(&two) }.start(&folder.join("one")).await;
+    let learner = Setup::learner(&[nobody.clone(), two]);
+    let second = learner.start(&folder.join("two")).await;
+    until("a commit", || second.look(|node| node.applied().0 > 0)).await;
+    let reply = in_time("a change", first.call(Request::Change(Change::default().at(NodeId(2), nobody.as_str())))).await;
+    assert!(matches!(reply, Reply::Changed { .. }), "{reply:?}");
+    log.until(&["WARN", &format!("the log names {nobody} as the address of node 2")]).await;
+    second.shutdown().await;
+    let second = learner.start(&folder.join("two")).await;
+    until("that node 2 is reached again", || second.look(|node| node.applied().0 > 1)).await;
+}
+
+#[tokio::test]
+async fn a_removed_member_says_so_and_is_dialled_no_more() {
+    let (log, folder, both) = (Log::listen(), folder("removed"), addresses::<2>());
+    let mut setup = Setup { listen: both[0].clone(), ..Setup::with_learner(&both[1]) };
+    setup.limits.redial_max_ns = setup.limits.redial_min_ns;
+    let first = setup.start(&folder.join("one")).await;
+    let second = Setup::learner(&both).start(&folder.join("two")).await;
+    until("a commit", || second.look(|node| node.applied().0 > 0)).await;
+    let reply = in_time("a change", first.call(Request::Change(Change::default().without(NodeId(2))))).await;
+    assert!(matches!(reply, Reply::Changed { .. }), "{reply:?}");
+    log.until(&["WARN", "node 2 was removed from the cluster"]).await;
+    let before = first.stats().dial_failures;
+    second.shutdown().await;
+    tokio::time::sleep(Duration::from_nanos(20 * setup.limits.redial_max_ns)).await;
+    assert_eq!((first.stats().dial_failures, log.count(&["was removed"])), (before, 1));
 }

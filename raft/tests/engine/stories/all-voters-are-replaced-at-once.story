@@ -1,7 +1,7 @@
 # All voters may be replaced in one change, even if no node stays (thesis, 4.3 and 4.2.2).
 #
 # There is no new leader to hand over to before the end. So node 1 finishes the change, though
-# it is to go itself, and then the new members elect one of them.
+# it is to go itself, and then hands over to one of the new members.
 cluster 2 of 4
 campaign 1
 settle
@@ -10,9 +10,6 @@ settle
 expect 1 follower
 expect 3 members 3 4
 expect 4 members 3 4
-crash 1
-crash 2
-campaign 3
-settle
-expect 3 leader
-expect 3 term 2
+expect 3 follower
+expect 4 leader
+expect 4 term 2

@@ -3,7 +3,7 @@
 #
 # Node 1 of two members is to go, and only node 1 has the entry. Node 2 needs its vote, and does
 # not get it with a shorter log. So node 1 must lead again. Its own vote does not count, and
-# that of node 2 is enough. In the end node 2 elects itself.
+# that of node 2 is enough. In the end node 1 hands over to it.
 cluster 2
 campaign 1
 settle
@@ -24,8 +24,6 @@ expect 1 candidate
 settle
 expect 1 follower
 expect 2 members 2
-expect 2 commit 3
-campaign 2
-settle
+expect 2 commit 4
 expect 2 leader
 expect 1 term 3

@@ -1,7 +1,7 @@
 # A removed node campaigns until it knows that its removal is committed (thesis, 4.2.3). The leader
 # tells it when it asks for a vote.
 #
-# Node 1 has the entry that removes it, and does not hear of the commit.
+# Node 1 has the entry that removes it, and the news of the commit is lost.
 cluster 4
 with pre-vote
 ask 4
@@ -12,6 +12,7 @@ deliver 4->1
 durable 1
 deliver 1->4
 settle 2 3 4
+drop 4->1 all
 expect 1 commit 1
 ask 1
 heartbeat 4

@@ -286,7 +286,7 @@ fn next_steps(out: &Path, Identity { cluster, me }: Identity) -> String {
          Configuration::of_voters([NodeId({node})])?)\n\
          2. give ClusterId({cluster}) to the clients\n\
          3. start each new member with an empty folder, `initialize`, its own NodeId, and the same cluster and configuration; \
-         then let it join: Request::Change(Change::default().voter(NodeId(..)))\n",
+         then let it join with its address: Request::Change(Change::default().voter(NodeId(..)).at(NodeId(..), \"HOST:PORT\"))\n",
         shell::quoted(out)
     )
 }
