@@ -125,7 +125,7 @@ impl Env for SimEnv {
 
     async fn addresses(&self, name: &str) -> io::Result<Vec<String>> {
         let address = resolve(name);
-        self.shared.machine(self.machine).dialled.insert(machine_of(address), name.to_owned());
+        self.shared.machine(self.machine).dialled.entry(machine_of(address)).or_insert_with(|| name.to_owned());
         Ok(vec![address.to_owned()])
     }
 

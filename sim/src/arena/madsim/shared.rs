@@ -76,7 +76,7 @@ pub(super) struct Machine {
     pub(super) has_flaky_sockets: bool,
     /// True if its new streams take the handshake, and then stay full.
     pub(super) has_deaf_peers: bool,
-    /// The name by which it has last dialled each machine.
+    /// The name by which it has first dialled each machine. Other addresses follow if that dial fails.
     pub(super) dialled: BTreeMap<usize, String>,
 }
 

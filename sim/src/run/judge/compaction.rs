@@ -1,6 +1,7 @@
 //! The rules of purges:
 //!
 //! * A node with a sound disk keeps `trailing_entries` beside its snapshot. Otherwise a follower needs a whole snapshot for a short gap.
+//! * A witness with a sound disk keeps the entries that a quorum's replicas may all lack. That is judged until the members change.
 //! * A node repeats a snapshot only after a disk error or a report of damage. The next command would end such a loop.
 //! * A node removes no segment that it is reading. Few disks let the removal overtake the read.
 //! * A node never says that it lacks an entry that it has purged. A candidate would take that entry for uncommitted.
@@ -10,13 +11,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_checkers::violation::{Property, Violation};
+use squall_raft::entry::Payload;
 use squall_raft::message::{Body, Message};
 use squall_raft::process::{DiskOp, FileName};
 use squall_raft::store::format::SegmentId;
 use squall_raft::types::LogId;
 
-use super::broken;
+use super::{broken, position};
 use crate::plan::Plan;
+use crate::run::settings;
 
 /// Several reads or orders may each lead to the same snapshot.
 const REPEATS_MAX: u32 = 8;
@@ -35,10 +38,14 @@ pub(super) struct Compaction {
     asked: BTreeSet<(u64, LogId)>,
     /// Nodes, and files that they are reading.
     reads: Vec<(u64, FileName)>,
+    /// For each replica, the last index that it has named as stored or committed. Empty without witnesses, and once the members have changed.
+    stored: Vec<u64>,
+    /// The replicas that must have an entry, so that every quorum has one of them.
+    holders: usize,
 }
 
 impl Compaction {
-    pub const fn new(plan: &Plan) -> Self {
+    pub fn new(plan: &Plan) -> Self {
         Self {
             trailing_entries: plan.engine.trailing_entries,
             taken: (0, 0, 0),
@@ -46,6 +53,8 @@ impl Compaction {
             heads: BTreeMap::new(),
             asked: BTreeSet::new(),
             reads: Vec::new(),
+            stored: (0..settings::replicas(plan)).filter(|_| plan.engine.witnesses > 0).map(|_| 0).collect(),
+            holders: usize::try_from(plan.nodes.div_ceil(2)).unwrap_or_default(),
         }
     }
 
@@ -78,8 +87,19 @@ impl Compaction {
 
     /// Judges a message that leaves a node.
     #[inline]
-    pub fn sent(&self, node: u64, message: &Message) -> Option<Box<Violation>> {
+    pub fn sent(&mut self, node: u64, message: &Message) -> Option<Box<Violation>> {
         match message.body {
+            Body::Appended { matched: index } | Body::HeartbeatAck { matched: index, .. } | Body::Heartbeat { commit: index } => {
+                let stored = self.stored.get_mut(position(node))?;
+                *stored = index.0.max(*stored);
+                None
+            }
+            Body::Append { ref entries, .. } if !self.stored.is_empty() => {
+                if entries.iter().any(|entry| matches!(entry.payload, Payload::Configuration(_))) {
+                    self.stored.clear();
+                }
+                None
+            }
             Body::Entries { first, lacks: true, .. } if !self.asked.contains(&(node, first)) => broken(
                 Property::AcknowledgedDurable,
                 node,
@@ -128,6 +148,12 @@ impl Compaction {
         self.heads.insert(node, through);
         let (by, taken_ns, last) = self.taken;
         let (kept, expected) = (last.checked_sub(through)?, self.trailing_entries);
+        let is_witness = !self.stored.is_empty() && position(node) >= self.stored.len();
+        let holders = self.stored.iter().filter(|stored| **stored >= through).count();
+        if (by, taken_ns) == (node, at_ns) && is_witness && holders < self.holders {
+            let found = format!("is a witness, and purges index {through}, which only {holders} of the replicas have");
+            return broken(Property::AcknowledgedDurable, node, &found);
+        }
         ((by, taken_ns) == (node, at_ns) && kept < expected).then(|| {
             let found = format!("node {node} keeps {kept} entries that its snapshot covers, expected {expected}");
             Violation::new(Property::Bounded, found)

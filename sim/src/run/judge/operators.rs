@@ -1,8 +1,8 @@
 //! The orders of operators that nodes have taken, and what is due to their answers.
 //!
 //! A snapshot covers everything that its node had applied when it was asked for. A handover ends within the time that it was given,
-//! and never at a witness. The leader's log stands still meanwhile, and it leads no more once it has reported success. Orders cannot
-//! be told apart, so each answer counts for the order that it fits best. The checks read events, so they find nothing in an arena
+//! and never at a witness. The leader's log stands still from its order to take over on, for an election timeout at most. It leads no
+//! more once it has reported success. Orders cannot be told apart, so each answer counts for the order that it fits best. The checks read events, so they find nothing in an arena
 //! that does not report requests.
 //! Not here: orders that are never answered ([`super::obligations`]).
 
@@ -22,7 +22,7 @@ pub(super) struct Operators {
     snapshots: Vec<(u64, u64)>,
     /// Nodes, and the end of the time in which each was to hand over.
     handovers: Vec<(u64, u64)>,
-    /// Nodes that have been handing over since a time, in their present role.
+    /// Nodes that have told another one to take over since a time, in their present role.
     handing_over: BTreeMap<u64, u64>,
     /// Nodes that have said that they have handed over, in their present role.
     handed_over: BTreeSet<u64>,
@@ -30,6 +30,8 @@ pub(super) struct Operators {
     refuses_until_ns: BTreeMap<u64, u64>,
     /// The time that a leader needs to notice such an end.
     patience_ns: u64,
+    /// The longest time for which a leader waits for its successor to take over.
+    pause_ns: u64,
     /// The last node with a state machine. Witnesses follow.
     replicas: u64,
 }
@@ -44,6 +46,7 @@ impl Operators {
             handed_over: BTreeSet::new(),
             refuses_until_ns: BTreeMap::new(),
             patience_ns,
+            pause_ns: super::stability::longest(plan.engine.election_timeout.high.0).saturating_add(patience_ns),
             replicas: settings::replicas(plan),
         }
     }
@@ -60,7 +63,6 @@ impl Operators {
             // A clock may be a fifth too slow.
             Request::HandOver { within_ns, .. } => {
                 self.handovers.push((node, at_ns.saturating_add(within_ns + within_ns / 4 + self.patience_ns)));
-                self.handing_over.insert(node, at_ns);
             }
             _ => {}
         }
@@ -141,10 +143,17 @@ impl Operators {
 
     /// Judges a message of a leader.
     #[inline]
-    pub fn sent(&self, at_ns: u64, node: u64, message: &Message) -> Option<Box<Violation>> {
+    pub fn sent(&mut self, at_ns: u64, node: u64, message: &Message) -> Option<Box<Violation>> {
         let found = match message.body {
             Body::TakeOver {} if self.is_witness(message.envelope.to.node.0) => {
                 format!("node {node} tells node {} to take over, which is a witness", message.envelope.to.node)
+            }
+            Body::TakeOver {} if !self.is_witness(node) && self.handovers.iter().any(|(of, _)| *of == node) => {
+                let since_ns = *self.handing_over.entry(node).or_insert(at_ns);
+                if at_ns - since_ns <= self.pause_ns {
+                    return None;
+                }
+                format!("node {node} has refused commands since {since_ns} ns for a successor that does not take over")
             }
             Body::Heartbeat { .. } if self.handed_over.contains(&node) => {
                 format!("node {node} has said that it has handed over, and leads on")
@@ -161,6 +170,7 @@ impl Operators {
     /// Forgets the times of a process that was paused. Its clock may have stood still.
     pub fn lost_track(&mut self, node: u64) {
         self.handovers.retain(|(of, _)| *of != node);
+        self.handing_over.remove(&node);
     }
 
     /// Removes the orders of a process that ended.
@@ -200,10 +210,20 @@ mod tests {
     }
 
     #[test]
+    fn clients_wait_only_briefly_for_a_successor() {
+        let order = Message { envelope: Envelope::default(), body: Body::TakeOver {} };
+        let mut operators = operators();
+        operators.took(0, 1, &Request::HandOver { to: None, within_ns: 60 * SECOND }, 0);
+        assert!(!operators.is_handing_over(SECOND, 1), "the successor catches up");
+        assert!(operators.sent(SECOND, 1, &order).is_none() && operators.is_handing_over(SECOND + 1, 1));
+        assert!(operators.sent(SECOND + SECOND / 5, 1, &order).is_none() && operators.sent(2 * SECOND, 1, &order).is_some());
+    }
+
+    #[test]
     fn a_handover_ends_in_time_and_at_no_witness() {
         let sent = |operators: &Operators, at_ns, to, body| {
             let envelope = Envelope { to: Peer { node: NodeId(to), ..Peer::default() }, ..Envelope::default() };
-            operators.sent(at_ns, 1, &Message { envelope, body }).is_some()
+            operators.clone().sent(at_ns, 1, &Message { envelope, body }).is_some()
         };
         let beat = || Body::Heartbeat { commit: LogIndex(0) };
         let mut operators = operators();

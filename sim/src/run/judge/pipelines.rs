@@ -58,6 +58,9 @@ impl Pipelines {
     #[inline]
     pub fn sent(&mut self, node: u64, message: &Message) -> Option<Box<Violation>> {
         let Body::Append { prev, entries, .. } = &message.body else { return None };
+        if message.envelope.session == 0 {
+            return None; // The answer to a removed node that campaigns.
+        }
         let to = message.envelope.to;
         let session = (message.envelope.term.0, to.incarnation.0, message.envelope.session);
         let to = to.node.0;

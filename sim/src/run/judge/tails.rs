@@ -35,7 +35,13 @@ impl Tails {
 
     /// Judges a message that leaves a node. The node knows by itself that its log is committed up to `settled`.
     #[inline]
-    pub fn sent(&self, node: u64, message: &Message, settled: impl FnOnce() -> u64) -> Option<Box<Violation>> {
+    pub fn sent(&mut self, node: u64, message: &Message, settled: impl FnOnce() -> u64) -> Option<Box<Violation>> {
+        // An append may end before the head of the log. The acknowledgement then names that head, and `claims` judges it.
+        if let (Body::Appended { matched }, Some((term, named))) = (&message.body, self.0.get_mut(position(node)))
+            && *term == message.envelope.term.0
+        {
+            *named = matched.0.max(*named);
+        }
         let Body::HeartbeatAck { tail, .. } = message.body else { return None };
         let &(term, named) = self.0.get(position(node))?;
         if term != message.envelope.term.0 || tail.0 <= named || tail.0 <= settled() {
@@ -66,5 +72,7 @@ mod tests {
         tails.restarted(2);
         tails.took(2, &of(4, Body::Heartbeat { commit: LogIndex(2) }));
         assert!(tails.sent(2, &answer(5), || 0).is_some());
+        assert_eq!(tails.sent(2, &of(4, Body::Appended { matched: LogIndex(5) }), || 0), None);
+        assert_eq!(tails.sent(2, &answer(5), || 0), None, "a witness has purged these entries, and applies none");
     }
 }

@@ -5,7 +5,7 @@
 //! | a handover to the leader itself, a learner or a witness; an order to campaign | refuse it |
 //! | a handover to a voter | follow that voter at once, and say so |
 //! | a change that takes the votes of all other replicas, and one that gives them back | commit each at once |
-//! | the removal of the leader | commit it at once, and elect another leader |
+//! | the removal of the leader | commit it, and follow another leader at once |
 //!
 //! Not here: orders among faults (`run::judge::operators`).
 
@@ -19,9 +19,6 @@ use squall_raft::types::NodeId;
 
 use super::Copies;
 
-/// The election timeouts in which the others replace a removed leader. A witness may be elected first.
-const TIMEOUTS_MAX: u64 = 8;
-
 impl<M: StateMachine> Copies<M> {
     pub(super) fn judge_orders(&mut self) -> Result<(), String> {
         let Some(members) = self.settled_members() else { return Ok(()) };
@@ -33,6 +30,11 @@ impl<M: StateMachine> Copies<M> {
             }
         }
         let Some(successor) = self.followers().into_iter().find(can_lead) else { return Ok(()) };
+        self.pass_interval()?;
+        // A handover waits for the state machine, and that of a copy may wait for its time or for a read.
+        if self.nodes[&successor].0.applied() < self.nodes[&self.leader].0.applied() {
+            return Ok(());
+        }
         self.hand_over(successor)?;
         let replicas = self.followers().into_iter().filter(can_lead);
         if self.change(replicas.clone().fold(Change::default(), Change::learner))? {
@@ -95,12 +97,9 @@ impl<M: StateMachine> Copies<M> {
         if self.core(removed).is_some_and(leads) {
             return Err(format!("node {removed} leads on after its removal"));
         }
-        for _ in 0..TIMEOUTS_MAX * self.timeout_ns.div_ceil(self.heartbeat_ns) {
-            self.pass_interval()?;
-            if self.followers().into_iter().any(|node| self.core(node).is_some_and(leads)) {
-                return Ok(());
-            }
+        if self.followers().into_iter().any(|node| self.core(node).is_some_and(leads)) {
+            return Ok(());
         }
-        Err(format!("no replica leads {TIMEOUTS_MAX} election timeouts after the removal of node {removed}"))
+        Err(format!("no replica leads at once after the removal of node {removed}"))
     }
 }
