@@ -12,7 +12,7 @@ use super::findings::Findings;
 use super::shard::Shard;
 use super::sweep::Job;
 use crate::entropy::v1::mix;
-use crate::scenario::Mark;
+use crate::scenario::{GENERAL, Mark};
 
 /// The number of runs of a generation. Workers wait for each other at its end, so it should last some seconds.
 const RUNS: u64 = 512;
@@ -188,8 +188,16 @@ impl Exploration {
     }
 
     /// The number of runs of each scenario in the present generation: one for each, and the others by weight. Runs in search
-    /// of a mark come on top.
+    /// of a mark come on top. The general scenario gets as many runs as all others together.
     fn shares(&self) -> Vec<u64> {
+        let mut shares = self.weighted_shares();
+        if let Some(general) = self.scenarios.iter().position(|scenario| scenario.name == GENERAL) {
+            shares[general] = shares[general].max(shares.iter().sum::<u64>() - shares[general]);
+        }
+        shares
+    }
+
+    fn weighted_shares(&self) -> Vec<u64> {
         let count = self.scenarios.len() as u64;
         let spare = u128::from(RUNS.max(count * RUNS_PER_SCENARIO) - count);
         let weights = self.weights();
@@ -315,6 +323,15 @@ mod tests {
         }
         let shares = shares(&exploration);
         assert!(shares[1] > 300 && shares[0] > 0 && shares[2] > shares[0], "{shares:?}");
+    }
+
+    #[test]
+    fn the_general_scenario_has_half_of_each_part_of_a_generation() {
+        let named = |n: u64| Explored::new(if n == 9 { GENERAL.to_owned() } else { n.to_string() }, String::new(), n < 10);
+        let jobs = Exploration::new(7, Shard::default(), (0..150).map(named).collect()).jobs();
+        for part in [&jobs[..], &jobs[..100]] {
+            assert!((2 * part.iter().filter(|job| job.scenario == 9).count()).abs_diff(part.len()) <= 8);
+        }
     }
 
     #[test]

@@ -11,6 +11,7 @@ pub mod exploration;
 pub mod findings;
 #[cfg(feature = "mutants")]
 pub mod hunt;
+pub mod pairs;
 pub mod panics;
 pub mod shard;
 pub mod single;

@@ -21,8 +21,9 @@ use crate::run::finish::Outcome;
 use crate::run::settings::SettingsError;
 use crate::run::subject::Subject;
 use crate::run::tape::{Line, Recorder};
+use crate::run::text::Seconds;
 use crate::run::{Options, Run};
-use crate::scenario::Expect;
+use crate::scenario::{Expect, Mark};
 use crate::world::{Observer, World};
 
 /// The message for a difference that does not appear again.
@@ -148,7 +149,8 @@ pub(super) fn judge_telling<S: Subject>(
     how: How,
     failed: &dyn Fn(&Judged),
 ) -> Result<Ran, SettingsError> {
-    let Attempt { came_to, tried, cpu_ns_apart, wrong_at_ns, .. } = attempt(&plan, subject, how, ())?;
+    let Attempt { came_to, tried, cpu_ns_apart, moments, .. } = attempt(&plan, subject, how, ())?;
+    let Moments { mut wrong_at_ns, mut excluded } = moments;
     let violation = came_to.violation();
     let did = match &violation {
         Some(violation) => Did::Violated(violation),
@@ -171,7 +173,11 @@ pub(super) fn judge_telling<S: Subject>(
         return Ok(Ran { judged, tried }); // Another run would not end either.
     }
     if let (None, Some(outcome)) = (&judged.failure, &judged.outcome) {
-        judged.failure = verdict::excluded(&judged.plan.never, &outcome.marks);
+        excluded.retain(|(_, mark)| outcome.marks.contains_key(mark));
+        if let Some((at_ns, first)) = excluded.into_iter().min() {
+            let at = |failure: Failure| Failure { message: format!("{}, at {}", failure.message, Seconds(at_ns)), ..failure };
+            (judged.failure, wrong_at_ns) = (verdict::excluded(&[first], &outcome.marks).map(at), Some(at_ns));
+        }
     }
     if judged.failure.is_some() {
         failed(&judged);
@@ -200,8 +206,16 @@ struct Attempt<O> {
     observer: Option<O>,
     tried: Tried,
     cpu_ns_apart: u64,
+    moments: Moments,
+}
+
+/// Times at which a run has failed before its end.
+#[derive(Default)]
+struct Moments {
     /// The time of a wrong answer to a client.
     wrong_at_ns: Option<u64>,
+    /// Each mark of `never`, behind the time at which it was reached if it was.
+    excluded: Vec<(u64, Mark)>,
 }
 
 enum CameTo {
@@ -278,11 +292,21 @@ where
         Ended::Done(attempt) => attempt,
         Ended::Vanished => {
             let said = "the thread of the run ended without a result".to_owned();
-            Ok(Attempt { came_to: CameTo::Panic(said), observer: None, tried: Tried::new(), cpu_ns_apart: 0, wrong_at_ns: None })
+            Ok(Attempt {
+                came_to: CameTo::Panic(said),
+                observer: None,
+                tried: Tried::new(),
+                cpu_ns_apart: 0,
+                moments: Moments::default(),
+            })
         }
-        Ended::Left => {
-            Ok(Attempt { came_to: CameTo::Nothing, observer: None, tried: Tried::new(), cpu_ns_apart: 0, wrong_at_ns: None })
-        }
+        Ended::Left => Ok(Attempt {
+            came_to: CameTo::Nothing,
+            observer: None,
+            tried: Tried::new(),
+            cpu_ns_apart: 0,
+            moments: Moments::default(),
+        }),
     }
 }
 
@@ -299,17 +323,18 @@ where
         while !run.is_over() {
             run.step(&mut observer);
         }
-        let (tried, wrong_at_ns) = (run.tried().clone(), run.wrong_at_ns());
-        Ok::<_, SettingsError>((run.finish(&mut observer), tried, wrong_at_ns))
+        let excluded = plan.never.iter().map(|mark| (run.excluded_at_ns(*mark), *mark)).collect();
+        let (tried, moments) = (run.tried().clone(), Moments { wrong_at_ns: run.wrong_at_ns(), excluded });
+        Ok::<_, SettingsError>((run.finish(&mut observer), tried, moments))
     }));
-    let (came_to, tried, wrong_at_ns) = match caught {
-        Ok(ended) => ended.map(|(outcome, tried, wrong_at_ns)| (CameTo::Outcome(Box::new(outcome)), tried, wrong_at_ns))?,
-        Err(_) => (CameTo::Panic(panics::take()), Tried::new(), None),
+    let (came_to, tried, moments) = match caught {
+        Ok(ended) => ended.map(|(outcome, tried, moments)| (CameTo::Outcome(Box::new(outcome)), tried, moments))?,
+        Err(_) => (CameTo::Panic(panics::take()), Tried::new(), Moments::default()),
     };
-    Ok(Attempt { came_to, observer: Some(observer), tried, cpu_ns_apart: 0, wrong_at_ns })
+    Ok(Attempt { came_to, observer: Some(observer), tried, cpu_ns_apart: 0, moments })
 }
 
-/// Runs a failing plan again to write its tape. Its last events end with the wrong answer, if a client got one.
+/// Runs a failing plan again to write its tape. Its last events end with the wrong answer or the excluded mark, if there is one.
 fn gather<S: Subject>(judged: &mut Judged, subject: &S, how: How, wrong_at_ns: Option<u64>) -> Result<(), SettingsError> {
     let mut recorder = Recorder::of(&judged.plan, wrong_at_ns);
     if let Some(violation) = judged.outcome.as_ref().and_then(|outcome| outcome.violation.clone()) {

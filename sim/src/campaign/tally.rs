@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::single::{Judged, Tried};
 use super::verdict::Verdict;
 use crate::arena::{ArenaKind, Traffic};
-use crate::scenario::{Capability, Fault, Mark, Scenario, What, When};
+use crate::scenario::{Capability, Family, Fault, Mark, Scenario, What, When};
 
 /// The fewest runs that can show that a mark never comes up.
 pub const RUNS_FOR_MARKS: u64 = 20;
@@ -88,6 +88,8 @@ pub enum Untried {
     SwitchedOff,
     /// The arena cannot do it.
     Inexpressible,
+    /// It is an operator's order, and was refused each time.
+    Refused,
 }
 
 impl Untried {
@@ -99,6 +101,7 @@ impl Untried {
             Self::Forbidden => "forbidden",
             Self::SwitchedOff => "switched_off",
             Self::Inexpressible => "inexpressible",
+            Self::Refused => "refused",
         }
     }
 
@@ -106,7 +109,7 @@ impl Untried {
     /// another arena will not help.
     #[must_use]
     pub const fn is_vacuous(self) -> bool {
-        matches!(self, Self::Never | Self::Forbidden)
+        matches!(self, Self::Never | Self::Forbidden | Self::Refused)
     }
 }
 
@@ -216,7 +219,7 @@ impl Tally {
     }
 }
 
-/// The reason why a fault took effect in no run. `None` if it did, or if the scenario is about a fault that the atlas forbids.
+/// The reason why a fault took effect in no run. `None` if it did, or if the scenario is about its refusal.
 fn why(scenario: &Scenario, fault: &Fault, attempts: Attempts, arena: ArenaKind) -> Option<Untried> {
     let is_optional = scenario.swarm || fault.chance_ppm.is_some();
     let cannot_begin = matches!(fault.when, When::DiskOp { .. }) && arena.cannot().contains(&Capability::DiskOps);
@@ -225,6 +228,9 @@ fn why(scenario: &Scenario, fault: &Fault, attempts: Attempts, arena: ArenaKind)
         Attempts { planned: 0..PLANNED_MIN, .. } if is_optional => Some(Untried::SwitchedOff),
         _ if cannot_begin || fault.what.asks_for().iter().all(|capability| arena.cannot().contains(capability)) => {
             Some(Untried::Inexpressible)
+        }
+        Attempts { began: 1.., .. } if fault.what.family() == Family::Operator => {
+            (!scenario.sometimes.contains(&Mark::OrderRefused)).then_some(Untried::Refused)
         }
         Attempts { began: 1.., .. } if scenario.sometimes.contains(&Mark::FaultSuppressedByAtlas) => None,
         Attempts { began: 1.., .. } => Some(Untried::Forbidden),

@@ -1,12 +1,13 @@
 //! The order in which many runs of the general scenarios follow each other.
 //!
-//! Every other run has a scenario with `swarm: true`, because its runs differ most. The others take turns in between.
+//! Every other run has the general scenario. Of the rest, every other one has a scenario with `swarm: true`, because its runs differ
+//! most. The others take turns in between.
 //! Not here: judging the runs ([`super::single`]).
 
 use super::sweep::Named;
 use crate::entropy::v1::mix;
 use crate::plan::Plan;
-use crate::scenario::{Expect, bundled};
+use crate::scenario::{Expect, GENERAL, bundled};
 
 /// An endless sequence of plans, decided by its base seed.
 ///
@@ -21,6 +22,7 @@ use crate::scenario::{Expect, bundled};
 #[derive(Clone, Debug)]
 pub struct Turns {
     base_seed: u64,
+    general: Option<Named>,
     swarms: Vec<Named>,
     others: Vec<Named>,
 }
@@ -35,13 +37,14 @@ impl Turns {
     /// As [`Self::bundled`], with a choice among the scenarios by their names.
     #[must_use]
     pub fn of(base_seed: u64, takes: impl Fn(&str) -> bool) -> Self {
-        let (swarms, others) = bundled()
+        let (mut swarms, others): (Vec<Named>, Vec<Named>) = bundled()
             .into_iter()
             .filter(|source| takes(&source.name))
             .filter_map(|source| Some(Named { scenario: source.scenario().ok()?, name: source.name }))
             .filter(|named| matches!(named.scenario.expect, Expect::Pass | Expect::Progresses))
             .partition(|named| named.scenario.swarm);
-        Self { base_seed, swarms, others }
+        let general = swarms.iter().position(|named| named.name == GENERAL).map(|at| swarms.remove(at));
+        Self { base_seed, general, swarms, others }
     }
 
     /// The plan of a run, counted from 0.
@@ -69,6 +72,11 @@ impl Turns {
     /// If no scenario was chosen.
     #[must_use]
     pub fn named(&self, run: u64) -> &Named {
+        let run = match &self.general {
+            Some(general) if run.is_multiple_of(2) || self.swarms.is_empty() && self.others.is_empty() => return general,
+            Some(_) => run / 2,
+            None => run,
+        };
         let (first, second) = if run.is_multiple_of(2) { (&self.swarms, &self.others) } else { (&self.others, &self.swarms) };
         let scenarios = if first.is_empty() { second } else { first };
         let place = usize::try_from(run / 2).unwrap_or(0) % scenarios.len();

@@ -143,7 +143,7 @@ pub(super) struct UntriedJson {
     /// The fault's place in the scenario's list, counted from 0.
     fault: usize,
     kind: &'static str,
-    /// `never`, `forbidden`, `switched_off` or `inexpressible`.
+    /// `never`, `forbidden`, `refused`, `switched_off` or `inexpressible`.
     why: &'static str,
 }
 

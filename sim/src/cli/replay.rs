@@ -16,6 +16,7 @@ use crate::campaign::verdict::Verdict;
 use crate::plan::Plan;
 use crate::run::record::state_at::{Glance, StateAt, StepCount};
 use crate::run::subject::KvSubject;
+use crate::scenario::Mark;
 use crate::scenario::error::read_file;
 use crate::seeds::record::{Record, hex};
 use crate::seeds::replay::{self, Replayed, how_of};
@@ -198,6 +199,13 @@ fn show(replayed: &Replayed) {
             None => "",
         };
         eprintln!("trace hash {}{same}; {} events, {} operations", hex(outcome.hash), outcome.events, outcome.operations);
+        if !outcome.inexpressible.is_empty() {
+            let ignored: Vec<&str> = outcome.inexpressible.keys().copied().collect();
+            eprintln!("the arena {} cannot do: {}", replayed.judged.arena, ignored.join(", "));
+        }
+        if outcome.marks.contains_key(&Mark::OlderReleaseLeftBehind) {
+            eprintln!("{}", Mark::OlderReleaseLeftBehind.describe());
+        }
     }
     for mark in &replayed.stale {
         eprintln!("stale: {} was reached when this was recorded, and is no more", mark.name());

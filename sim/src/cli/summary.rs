@@ -11,6 +11,7 @@ use crate::campaign::sweep::{Named, RUNS_FOR_MARKS, Report, Tally, Untried};
 use crate::campaign::verdict::Verdict;
 use crate::plan::text::line;
 use crate::run::text::Seconds;
+use crate::scenario::Mark;
 
 /// The most faults of a scenario that are listed for one reason. The others are only counted.
 const FAULTS_MAX: usize = 5;
@@ -101,6 +102,9 @@ fn arena(scenarios: &[Named], report: &Report) -> String {
             let what: Vec<_> = tally.inexpressible.iter().map(|(what, count)| format!("{what} {count}")).collect();
             out += &format!("{} asked for what {} cannot do: {}\n", shown::name(&named.name), report.arena, what.join(", "));
         }
+        if let Some(runs) = tally.marks.get(&Mark::OlderReleaseLeftBehind).filter(|runs| **runs > 0) {
+            out += &format!("{}: {} (runs: {runs})\n", shown::name(&named.name), Mark::OlderReleaseLeftBehind.describe());
+        }
         let not_judged = tally.not_judged();
         if tally.runs > 0 && !not_judged.is_empty() {
             out += &format!("{} not judged: {}\n", shown::name(&named.name), not_judged.join(", "));
@@ -131,6 +135,7 @@ fn untried(scenarios: &[Named], report: &Report) -> String {
         for (why, said) in [
             (Untried::Never, "never took effect: no trigger, or nothing to hit"),
             (Untried::Forbidden, "never took effect: the atlas forbade it"),
+            (Untried::Refused, "never took effect: the order was refused"),
             (Untried::SwitchedOff, "left out of nearly every run by the draw"),
             (Untried::Inexpressible, "impossible in this arena"),
         ] {

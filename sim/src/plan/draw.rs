@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 
 use squall_raft::hash_encoding::Sink as _;
 
-use super::{Clock, Disk, Ends, Fault, Network, Plan, When, workload};
+use super::{Clock, Disk, Ends, Engine, Fault, Network, Plan, When, workload};
 use crate::entropy::v1::Fold;
 use crate::entropy::{Entropy, Owner, Stream};
 use crate::scenario::check::PRIORITY_MAX;
 use crate::scenario::engine::Pick;
 use crate::scenario::fault::Fields;
 use crate::scenario::range::Bound;
-use crate::scenario::{self, Cut, MessageKind, Nanos, OpKind, Range, Scenario, Target, What, Whose};
+use crate::scenario::{self, Cut, Event, Family, MessageKind, Nanos, OpKind, Range, Scenario, Target, What, Whose};
 
 impl Plan {
     /// Draws everything that a seed decides before the run.
@@ -45,7 +45,7 @@ impl Plan {
             network: network(sampler, &scenario.network),
             disk: disk(sampler, &scenario.disk),
             clocks: clocks(sampler, nodes, &scenario.clocks),
-            faults: faults(sampler, scenario, nodes, stems),
+            faults: faults(sampler, scenario, &engine, nodes, stems),
             clients: workload::clients(sampler, scenario, engine.limits.command_bytes_max),
             sometimes: scenario.sometimes.clone(),
             never: scenario.never.clone(),
@@ -156,16 +156,29 @@ fn clocks(sampler: Sampler, nodes: u64, clocks: &[scenario::Clock]) -> Vec<Clock
         .collect()
 }
 
-fn faults(sampler: Sampler, scenario: &Scenario, nodes: u64, stems: Vec<String>) -> Vec<Fault> {
+fn faults(sampler: Sampler, scenario: &Scenario, engine: &Engine, nodes: u64, stems: Vec<String>) -> Vec<Fault> {
     let mut faults = Vec::new();
     for (fault, stem) in scenario.faults.iter().zip(stems) {
-        let on = !sampler.swarm || fault.chance_ppm.is_none() || sampler.named(fault.what.kind()).below(2) == 1;
-        if on {
+        let mut forms = match &fault.what {
+            What::Anything(who) => What::general_for(who, nodes),
+            what => vec![what.clone()],
+        };
+        let may_be_off = sampler.swarm && (fault.chance_ppm.is_some() || matches!(fault.what, What::Anything(_)));
+        forms.retain(|what| !may_be_off || sampler.named(what.kind()).below(2) == 1);
+        if matches!(fault.what, What::Anything(_)) && engine.lease_reads {
+            forms.retain(keeps_leases);
+        }
+        if !forms.is_empty() {
             let (safety, stream) = (scenario.safety, sampler.named(&stem));
-            Occurrences { sampler, fault, safety, nodes, stream, stem }.draw(&mut faults);
+            Occurrences { sampler, fault, forms, safety, nodes, stream, stem }.draw(&mut faults);
         }
     }
     faults
+}
+
+/// True if a fault leaves clocks within the drift that leases allow for.
+const fn keeps_leases(what: &What) -> bool {
+    !matches!(what, What::Suspend(_)) && !matches!(what.family(), Family::Clock)
 }
 
 /// Names each fault by its content, so that its draws do not depend on its neighbours. Equal faults are numbered. The id
@@ -187,6 +200,8 @@ pub(crate) fn stems(faults: &[scenario::Fault]) -> Vec<String> {
 struct Occurrences<'a> {
     sampler: Sampler,
     fault: &'a scenario::Fault,
+    /// The effects from which each occurrence draws one.
+    forms: Vec<What>,
     safety: Nanos,
     /// The number of nodes of the cluster.
     nodes: u64,
@@ -199,6 +214,14 @@ impl Occurrences<'_> {
         match &self.fault.when {
             scenario::When::At(at) => self.timed(Range::fixed(*at), faults),
             scenario::When::Between(low, high) => self.timed(Range { low: *low, high: *high }, faults),
+            scenario::When::On { event: Event::Anything, who, nth, after, plus, times } => {
+                for n in 1..=*times {
+                    let event = one_of(&Event::ALL, &mut self.stream);
+                    let nth = self.sampler.pick(&mut self.stream, *nth) * self.stream.between(1, event.commonness());
+                    let plus = self.sampler.pick(&mut self.stream, *plus);
+                    self.push(n, When::On { event, who: who.clone(), nth, after: *after, plus }, Nanos(0), faults);
+                }
+            }
             scenario::When::On { event, who, nth, after, plus, times } => {
                 let mut count = 0_u64;
                 for n in 1..=*times {
@@ -243,6 +266,7 @@ impl Occurrences<'_> {
             (None, None) => Ends::WithPhase,
         };
         let mut what = self.concrete();
+        let ends = if what.is_instant() { Ends::WithPhase } else { ends };
         what.replace_targets(|who| {
             let inner = if let Target::As(_, inner) = who { inner } else { who };
             if *inner == Target::InTurn {
@@ -258,10 +282,14 @@ impl Occurrences<'_> {
 
     /// The effect with all values drawn, except those that the run draws while the fault lasts.
     fn concrete(&mut self) -> What {
-        let mut what = self.fault.what.clone();
+        let mut what = if let [only] = &self.forms[..] { only.clone() } else { one_of(&self.forms, &mut self.stream) };
         what.visit(self);
         what
     }
+}
+
+fn one_of<T: Clone>(values: &[T], stream: &mut Stream) -> T {
+    values[usize::try_from(stream.below(values.len() as u64)).unwrap_or_default()].clone()
 }
 
 impl Fields for Occurrences<'_> {

@@ -8,7 +8,7 @@ use super::{Client, Ends, Fault, Op, Pace, Plan, Value, When};
 use crate::scenario::check::{self, Cluster, MILLION, OFFSET_MAX, SAFETY_MAX};
 use crate::scenario::path::Problems;
 use crate::scenario::validate::{CLIENT_OPERATIONS_MAX, GROUP_CLIENTS_MAX, GROUPS_MAX, WINDOW_MAX, WRITTEN_BYTES_MAX};
-use crate::scenario::{Invalid, Nanos, Path, Range, Whose};
+use crate::scenario::{Event, Invalid, Nanos, Path, Range, Whose};
 
 impl Plan {
     /// Checks that the plan can be run.
@@ -106,7 +106,9 @@ impl Plan {
                 p.require(*at < self.safety, &path.item(0), at, expected);
                 *at
             }
-            When::On { event: _, who, nth, after, plus } => {
+            When::On { event, who, nth, after, plus } => {
+                let expected = "a certain event: in a plan it has been drawn";
+                p.require(*event != Event::Anything, &path.field("event"), "Anything", expected);
                 let expected = format!("a time before the end of the safety phase, {}", self.safety);
                 p.require(*after < self.safety, &path.field("after"), after, expected);
                 cluster.counted(p, &path.field("who"), who);

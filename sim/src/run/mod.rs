@@ -21,6 +21,7 @@ mod crash;
 mod databases;
 pub(crate) mod disorder;
 mod drills;
+mod excluded;
 pub mod faults;
 mod judge;
 mod phases;
@@ -55,6 +56,7 @@ use self::judge::marks::Marks;
 use self::judge::releases::Releases;
 use self::live::Live;
 use self::phases::liveness::Tenure;
+use self::phases::orders::OpenOrders;
 use self::phases::renewal::Renewal;
 use self::phases::safety::Lurking;
 use self::phases::supervisor::Supervisor;
@@ -65,6 +67,7 @@ use crate::arena::{Arena, Watch};
 pub use crate::deprecated::orders;
 use crate::entropy::Entropy;
 use crate::plan::Plan;
+use crate::scenario::Mark;
 use crate::world::{ClientId, Observer, RequestHandle, Step, World, WorldEvent};
 
 /// How long clients continue after the healing, in largest election timeouts. The upper limit is half of the settle time.
@@ -116,9 +119,12 @@ pub struct Run<S: Subject, A = World<Node<<S as Subject>::Machine>>> {
     core: Vec<NodeId>,
     /// The nodes that clients ask, in ascending order: the core, and a leader that has removed all of it.
     asked: Vec<NodeId>,
-    /// By place in the plan: true for a fault that took effect, false for one that the atlas forbade.
+    /// By place in the plan: true for a fault that took effect, false for one that the atlas forbade or a node refused.
     tried: BTreeMap<u32, bool>,
     lurking: Vec<Lurking>,
+    open_orders: OpenOrders,
+    /// The time at which each mark of `never` was reached.
+    excluded_at_ns: BTreeMap<Mark, u64>,
     /// Restarts nodes that halted.
     supervisor: Supervisor,
     /// Members that have lost their disk and do not vote yet.
@@ -202,6 +208,9 @@ impl<M: StateMachine> Observer<Node<M>> for Both<'_, M> {
     #[inline(always)]
     fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, Node<M>>) {
         self.judge.event(at_ns, number, event);
+        if let Some(step) = faults::snapshots::step(&event) {
+            self.judge.happened.push(step);
+        }
         self.tell_other(at_ns, number, &event);
     }
 }
@@ -272,6 +281,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             asked: (1..=plan.nodes).map(NodeId).collect(),
             tried: BTreeMap::new(),
             lurking: Vec::new(),
+            open_orders: OpenOrders::default(),
+            excluded_at_ns: BTreeMap::new(),
             supervisor: Supervisor::new(entropy),
             lost: BTreeMap::new(),
             databases: BTreeMap::new(),
@@ -293,6 +304,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         run.arena.limit_driver(settings::driver(&run.plan));
         if A::HAS_CLUSTER_CLIENT {
             run.judge.releases = Releases::of(settings::driver(&run.plan));
+        } else {
+            run.faults.ignores(run.plan.engine.changed_in_driver());
         }
         run.arena.measure(Message::payload_bytes);
         run.begin(outputs, observer);
@@ -337,7 +350,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         &self.arena
     }
 
-    /// By place in the plan: true for a fault that took effect, false for one that the atlas forbade.
+    /// By place in the plan: true for a fault that took effect, false for one that the atlas forbade or a node refused.
     #[must_use]
     pub const fn tried(&self) -> &BTreeMap<u32, bool> {
         &self.tried
@@ -372,6 +385,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             Step::Idle => self.stuck("nothing is left to happen".into()),
             Step::External { token } => self.on_token(token, observer),
             Step::Reply { client, handle, from, reply } => {
+                if (client, handle) == (ClientId(0), RequestHandle(0)) {
+                    self.order_answered(from, &reply);
+                }
                 self.with_client(client.0 as usize, observer, |client, context| client.on_reply(handle.0, from, reply, context));
             }
         }
@@ -397,8 +413,12 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             self.judge_comebacks();
         }
         self.check_budget();
+        if !self.plan.never.is_empty() {
+            self.watch_excluded();
+        }
         if self.ended.is_some() {
             self.settle_lurking(|_| true);
+            self.settle_orders();
         }
         observer.stepped(self.arena.now(), self.arena.events(), &self.arena);
     }
@@ -442,7 +462,10 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
                     self.phase = Phase::Draining { commit_index };
                 }
             }
-            Some(AlarmToken::Poll) => self.poll(observer),
+            Some(AlarmToken::Poll) => {
+                self.mark_left_behind();
+                self.poll(observer);
+            }
             Some(AlarmToken::SafetyEnds) | None => {}
         }
     }

@@ -84,6 +84,8 @@ enum TargetPlace {
 impl Cluster {
     /// Checks the effect of a fault.
     pub(crate) fn what(self, problems: &mut Problems, path: &Path, what: &What) {
+        let is_open = self.drawn && matches!(what, What::Anything(_));
+        problems.require(!is_open, path, "Anything", "a certain fault: in a plan it has been drawn");
         what.clone().visit(&mut Checked { cluster: self, problems, path });
     }
 
@@ -115,6 +117,10 @@ impl Cluster {
         self.target(problems, &path.field("with"), with, TargetPlace::Whole);
         problems.require(*with != Target::All, &path.field("with"), "All", "a target that leaves nodes for the other side");
         let field = path.field("size");
+        if let Target::Each(named) = with {
+            let expected = format!("at least the {} nodes of `with`", named.len());
+            problems.require(size.low >= named.len() as u64, &field, size.low, expected);
+        }
         let found = if size.is_fixed() {
             format!("{} of {} nodes", size.low, self.nodes)
         } else {
@@ -202,7 +208,7 @@ impl Cluster {
                 let expected = "the inner target itself: only a node that a fault hits gets a name";
                 problems.require(holds, path, format!("As(\"{name}\", ..)"), expected);
                 problems.require(!name.is_empty(), &path.item(0), "an empty name", "a name such as \"victim\"");
-                let is_one = !matches!(**inner, Target::All | Target::Others | Target::As(..) | Target::Same(_));
+                let is_one = !inner.is_several() && !matches!(**inner, Target::Others | Target::As(..) | Target::Same(_));
                 if problems.require(is_one, &path.item(1), "a target without a single new node", "one node, such as Follower") {
                     self.target(problems, &path.item(1), inner, TargetPlace::Whole);
                 }
@@ -216,7 +222,22 @@ impl Cluster {
                 problems.require(place == TargetPlace::Whole || place == TargetPlace::End, path, "InTurn", expected);
                 problems.require(!self.drawn, path, "InTurn", "a node's number: in a plan it has been drawn");
             }
+            Target::Each(items) => self.list(problems, path, items, place),
             Target::Leader | Target::Candidate | Target::Follower => {}
+        }
+    }
+
+    fn list(self, problems: &mut Problems, path: &Path, items: &[Target], place: TargetPlace) {
+        problems.require(!items.is_empty(), path, "an empty list", "targets, such as [Node(1), Node(2)]");
+        for (n, item) in items.iter().enumerate() {
+            let at = path.item(n);
+            let is_one = !item.is_several() && *item != Target::Others;
+            if problems.require(is_one, &at, "several nodes within a list", "one node, such as Follower or Node(2)") {
+                self.target(problems, &at, item, place);
+            }
+            // A plan may have a node twice, because `InTurn` has become its number.
+            let is_twice = !self.drawn && matches!(item, Target::Node(_) | Target::Leader) && items[..n].contains(item);
+            problems.require(!is_twice, &at, format!("{item:?} twice"), "each node once");
         }
     }
 }
@@ -279,6 +300,15 @@ impl Fields for Checked<'_> {
         }
         let holds = !self.cluster.drawn || !kinds.is_empty();
         self.problems.require(holds, &at, "no kinds", "some of them: in a plan they have been drawn");
+    }
+
+    fn order(&mut self, name: &'static str, order: &mut What) {
+        let at = self.path.field(name);
+        let is_for_leaders = matches!(order, What::HandOver(_) | What::Members(_) | What::Change { .. });
+        let expected = "HandOver, Members or Change: other faults name their node themselves";
+        if self.problems.require(is_for_leaders, &at, format!("a fault of the kind {}", order.kind()), expected) {
+            self.cluster.what(self.problems, &at, order);
+        }
     }
 
     fn rule(&mut self, holds: bool, found: &'static str, expected: &'static str) {

@@ -11,9 +11,10 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::Scenario;
-use super::error::{ScenarioError, parse_ron, without_bom};
+use super::error::{ScenarioError, without_bom};
 use super::nanos::Nanos;
 use super::text::{Kind, Text, Token};
+use super::{general, lists};
 
 /// The name of a set in files.
 const NAME: &str = "OneOf";
@@ -43,13 +44,13 @@ struct Set {
 
 /// Reads a scenario. Also returns the text with ranges instead of sets, in which errors are located.
 pub(super) fn read(file: &str, text: &str) -> Result<(Scenario, String), ScenarioError> {
-    let choices = Choices::find(file, without_bom(text))?;
+    let choices = Choices::find(file, &general::spell_out(without_bom(text)))?;
     let most = choices.sets.iter().map(|set| set.options.len()).max().unwrap_or_default();
     for n in 0..most {
         Scenario::parse(file, &choices.settled(|set| n % set.options.len()))?;
     }
     let text = choices.with_ranges(file)?;
-    let parsed = parse_ron(file, &text, "a scenario");
+    let parsed = lists::parse(file, &text);
     if let Some(misread) = misread(file, &Text::new(&text), parsed.as_ref().err()) {
         return Err(misread);
     }
@@ -164,7 +165,8 @@ impl Choices {
     /// Replaces each set of a scenario by one value. `pick` receives the key of the draw and the number of values.
     pub(crate) fn settle(&self, scenario: &Scenario, mut pick: impl FnMut(&str, u64) -> u64) -> Scenario {
         // Code may have changed the scenario since the file was read. Its changes are kept.
-        let parsed = |text: &str| ron::from_str::<Scenario>(text).ok().and_then(|scenario| serde_json::to_value(scenario).ok());
+        let parsed =
+            |text: &str| lists::parse::<Scenario>("", text).ok().and_then(|scenario| serde_json::to_value(scenario).ok());
         let mut settled = || {
             let picked = self.settled(|set| usize::try_from(pick(&set.name, set.options.len() as u64)).unwrap_or_default());
             let picked = parsed(&picked)?;

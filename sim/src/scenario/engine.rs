@@ -19,12 +19,31 @@ pub(crate) trait Pick {
     fn spread<T: Bound>(&self, name: &str, range: Range<T>) -> Range<T>;
 }
 
+/// The form of a setting in a scenario.
+trait Said {
+    /// True if each value of the other one can be drawn from this one.
+    fn covers(&self, other: &Self) -> bool;
+}
+
+impl<T: Bound> Said for Range<T> {
+    fn covers(&self, other: &Self) -> bool {
+        self.low <= other.low && other.high <= self.high
+    }
+}
+
+impl<T: Said> Said for Option<T> {
+    fn covers(&self, other: &Self) -> bool {
+        self.as_ref().zip(other.as_ref()).is_none_or(|(one, other)| one.covers(other))
+    }
+}
+
 macro_rules! settings {
     ($(
         $(#[$doc:meta])*
         $name:ident {
             said: $said:ty = $default:expr, [$($said_serde:tt)*];
             drawn: $drawn:ty, [$($drawn_serde:tt)*];
+            general: $general:literal;
             draw($pick:ident, $engine:ident): $draw:expr;
             say($value:ident): $say:expr;
             set($config:ident): $set:expr;
@@ -57,6 +76,13 @@ macro_rules! settings {
         }
 
         impl Engine {
+            /// Each field with the values that `Anything` gives it, as they are written in a scenario.
+            pub(crate) fn general() -> Vec<(&'static str, String)> {
+                let settings = [$((stringify!($name), $general.to_owned()),)*];
+                let priority = format!("OneOf({PRIORITY_MAX}, (0, {PRIORITY_MAX}))");
+                settings.into_iter().chain([("priority", priority), ("limits", Limits::general())]).collect()
+            }
+
             /// Draws each setting by its name.
             pub(crate) fn draw(&self, pick: &impl Pick) -> DrawnEngine {
                 DrawnEngine {
@@ -76,6 +102,23 @@ macro_rules! settings {
                 }
             }
 
+            /// The names of all settings and limits.
+            pub(crate) fn names() -> Vec<&'static str> {
+                let limits = Limits::default().bounded().into_iter().map(|(name, ..)| name);
+                [$(stringify!($name),)*].into_iter().chain(limits).collect()
+            }
+
+            /// The names of the settings and limits with a value that their defaults do not give.
+            pub(crate) fn changed(&self) -> Vec<&'static str> {
+                let said = self.said();
+                let usual = Engine { election_timeout: said.election_timeout, ..Engine::default() }.disk_stall();
+                let usual = Engine { disk_stall: Some(usual), ..Engine::default() };
+                let settings = [$((stringify!($name), usual.$name.covers(&said.$name)),)*];
+                let limits = usual.limits.bounded().into_iter().zip(said.limits.bounded());
+                let limits = limits.map(|((name, usual, ..), (_, said, ..))| (name, usual.covers(&said)));
+                settings.into_iter().chain(limits).filter(|(_, is_usual)| !is_usual).map(|(name, _)| name).collect()
+            }
+
             /// Writes these settings into the engine's configuration.
             pub(crate) fn set(&self, config: &mut Config) {
                 $({ let ($config, $name) = (&mut *config, self.$name); $set; })*
@@ -90,6 +133,7 @@ settings! {
     election_timeout {
         said: Range<Nanos> = Range { low: Nanos::ms(150), high: Nanos::ms(300) }, [];
         drawn: Range<Nanos>, [];
+        general: r#"OneOf(("150ms", "300ms"), ("150ms", "300ms"), ("200ms", "400ms"))"#;
         draw(_pick, engine): engine.election_timeout;
         say(timeout): timeout;
         set(config): {
@@ -102,6 +146,7 @@ settings! {
     heartbeat {
         said: Range<Nanos> = Range::fixed(Nanos::ms(50)), [];
         drawn: Nanos, [];
+        general: r#"("20ms", "70ms")"#;
         draw(pick, engine): pick.setting("heartbeat", engine.heartbeat);
         say(heartbeat): Range::fixed(heartbeat);
         set(config): config.timing.heartbeat_interval_ns = heartbeat.0;
@@ -111,6 +156,7 @@ settings! {
     pre_vote {
         said: Range<bool> = Range::fixed(true), [];
         drawn: bool, [default];
+        general: "OneOf(true, true, false)";
         draw(pick, engine): pick.setting("pre_vote", engine.pre_vote);
         say(pre_vote): Range::fixed(pre_vote);
         set(config): config.elections.pre_vote = pre_vote;
@@ -120,6 +166,7 @@ settings! {
     check_quorum {
         said: Range<bool> = Range::fixed(true), [];
         drawn: bool, [default];
+        general: "OneOf(true, true, false)";
         draw(pick, engine): pick.setting("check_quorum", engine.check_quorum);
         say(check_quorum): Range::fixed(check_quorum);
         set(config): config.elections.check_quorum = check_quorum;
@@ -129,6 +176,7 @@ settings! {
     forward_proposals {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default];
+        general: "(false, true)";
         draw(pick, engine): pick.setting("forward_proposals", engine.forward_proposals);
         say(forward_proposals): Range::fixed(forward_proposals);
         set(config): config.forward_proposals = forward_proposals;
@@ -139,6 +187,7 @@ settings! {
     disk_stall {
         said: Option<Range<Nanos>> = None, [skip_serializing_if = "Option::is_none", with = "given"];
         drawn: Nanos, [default = "never"];
+        general: r#"("400ms", "3s")"#;
         draw(pick, engine): pick.setting("disk_stall", engine.disk_stall());
         say(disk_stall): Some(Range::fixed(disk_stall));
         set(config): config.timing.disk_stall_ns = disk_stall.0;
@@ -148,6 +197,7 @@ settings! {
     segment_bytes {
         said: Range<u64> = Range { low: 32 << 10, high: 256 << 10 }, [];
         drawn: u64, [default = "one_segment"];
+        general: "(2_048, 131_072)";
         draw(pick, engine): pick.setting("segment_bytes", engine.segment_bytes);
         say(segment_bytes): Range::fixed(segment_bytes);
         set(config): config.log.segment_bytes = segment_bytes;
@@ -157,6 +207,7 @@ settings! {
     preallocate {
         said: Range<bool> = Range::fixed(true), [];
         drawn: bool, [default];
+        general: "(false, true)";
         draw(pick, engine): pick.setting("preallocate", engine.preallocate);
         say(preallocate): Range::fixed(preallocate);
         set(config): config.log.preallocate = preallocate;
@@ -166,6 +217,7 @@ settings! {
     zero_ahead_bytes {
         said: Range<u64> = Range { low: 0, high: 256 << 10 }, [];
         drawn: u64, [default];
+        general: "OneOf((0, 65_536), (0, 65_536), 524_288)";
         draw(pick, engine): pick.setting("zero_ahead_bytes", engine.zero_ahead_bytes);
         say(zero_ahead_bytes): Range::fixed(zero_ahead_bytes);
         set(config): config.log.zero_ahead_bytes = zero_ahead_bytes;
@@ -175,6 +227,7 @@ settings! {
     snapshot_entries {
         said: Range<u64> = Range::fixed(0), [];
         drawn: u64, [default, skip_serializing_if = "is_nothing"];
+        general: "OneOf(0, (5, 40), (20, 200))";
         draw(pick, engine): pick.setting("snapshot_entries", engine.snapshot_entries);
         say(snapshot_entries): Range::fixed(snapshot_entries);
         set(config): config.snapshots.entries = snapshot_entries;
@@ -184,6 +237,7 @@ settings! {
     snapshot_bytes {
         said: Range<u64> = Range::fixed(0), [];
         drawn: u64, [default, skip_serializing_if = "is_nothing"];
+        general: "OneOf(0, 0, (2_000, 20_000))";
         draw(pick, engine): pick.setting("snapshot_bytes", engine.snapshot_bytes);
         say(snapshot_bytes): Range::fixed(snapshot_bytes);
         set(config): config.snapshots.bytes = snapshot_bytes;
@@ -193,6 +247,7 @@ settings! {
     trailing_entries {
         said: Range<u64> = Range::fixed(0), [];
         drawn: u64, [default, skip_serializing_if = "is_nothing"];
+        general: "(0, 100)";
         draw(pick, engine): pick.setting("trailing_entries", engine.trailing_entries);
         say(trailing_entries): Range::fixed(trailing_entries);
         set(config): config.snapshots.trailing_entries = trailing_entries;
@@ -202,6 +257,7 @@ settings! {
     older_snapshots {
         said: Range<u64> = Range::fixed(0), [];
         drawn: u64, [default, skip_serializing_if = "is_nothing"];
+        general: "OneOf(0, (0, 2))";
         draw(pick, engine): pick.setting("older_snapshots", engine.older_snapshots);
         say(older_snapshots): Range::fixed(older_snapshots);
         set(config): config.snapshots.retained = u32::try_from(older_snapshots).unwrap_or(u32::MAX).saturating_add(1);
@@ -211,6 +267,7 @@ settings! {
     apply_time {
         said: Range<Nanos> = Range::fixed(Nanos(0)), [];
         drawn: Range<Nanos>, [default = "no_time", skip_serializing_if = "takes_no_time"];
+        general: r#"OneOf("0s", ("0s", "100ms"), ("1ms", "4ms"))"#;
         draw(pick, engine): Range { high: pick.spread("apply_time", engine.apply_time).high, ..engine.apply_time };
         say(apply_time): apply_time;
         set(config): config.apply_time_ns = (apply_time.low.0, apply_time.high.0);
@@ -220,6 +277,7 @@ settings! {
     session_expiry {
         said: Range<Nanos> = Range::fixed(Nanos(0)), [];
         drawn: Nanos, [default = "no_nanos", skip_serializing_if = "are_no_nanos"];
+        general: r#"OneOf("0s", ("300ms", "3s"))"#;
         draw(pick, engine): pick.setting("session_expiry", engine.session_expiry);
         say(session_expiry): Range::fixed(session_expiry);
         set(config): config.session_expiry_ns = session_expiry.0;
@@ -229,6 +287,7 @@ settings! {
     lease_reads {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
+        general: "OneOf(false, false, true)";
         draw(pick, engine): pick.setting("lease_reads", engine.lease_reads);
         say(lease_reads): Range::fixed(lease_reads);
         set(config): if lease_reads { config.clock_drift_ppm = 100_000 };
@@ -238,6 +297,7 @@ settings! {
     follower_reads {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
+        general: "(false, true)";
         draw(pick, engine): pick.setting("follower_reads", engine.follower_reads);
         say(follower_reads): Range::fixed(follower_reads);
         set(_config): { let _of_the_clients = follower_reads; };
@@ -247,6 +307,7 @@ settings! {
     cluster_clients {
         said: Range<bool> = Range::fixed(true), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
+        general: "OneOf(true, true, false)";
         draw(pick, engine): pick.setting("cluster_clients", engine.cluster_clients);
         say(cluster_clients): Range::fixed(cluster_clients);
         set(_config): { let _of_the_clients = cluster_clients; };
@@ -256,6 +317,7 @@ settings! {
     piece_bytes {
         said: Range<u64> = Range { low: 2 << 10, high: 64 << 10 }, [];
         drawn: u64, [default = "large_pieces", skip_serializing_if = "are_large_pieces"];
+        general: "(512, 65_536)";
         draw(pick, engine): pick.setting("piece_bytes", engine.piece_bytes);
         say(piece_bytes): Range::fixed(piece_bytes);
         set(config): config.piece_bytes = piece_bytes;
@@ -265,6 +327,7 @@ settings! {
     peer_messages_max {
         said: Range<u64> = Range::fixed(PEER_MESSAGES_MAX), [];
         drawn: u64, [default = "peer_messages_max", skip_serializing_if = "are_all_peer_messages"];
+        general: "OneOf(64, (2, 64))";
         draw(pick, engine): pick.setting("peer_messages_max", engine.peer_messages_max);
         say(peer_messages_max): Range::fixed(peer_messages_max);
         set(_config): { let _of_the_driver = peer_messages_max; };
@@ -274,6 +337,7 @@ settings! {
     batch_requests_max {
         said: Range<u64> = Range::fixed(BATCH_REQUESTS_MAX), [];
         drawn: u64, [default = "batch_requests_max", skip_serializing_if = "are_all_batch_requests"];
+        general: "OneOf(256, (2, 32))";
         draw(pick, engine): pick.setting("batch_requests_max", engine.batch_requests_max);
         say(batch_requests_max): Range::fixed(batch_requests_max);
         set(_config): { let _of_the_driver = batch_requests_max; };
@@ -283,6 +347,7 @@ settings! {
     tight_driver {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
+        general: "OneOf(false, false, true)";
         draw(pick, engine): pick.setting("tight_driver", engine.tight_driver);
         say(tight_driver): Range::fixed(tight_driver);
         set(_config): { let _of_the_driver = tight_driver; };
@@ -292,6 +357,7 @@ settings! {
     database {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
+        general: "OneOf(false, false, true)";
         draw(pick, engine): pick.setting("database", engine.database);
         say(database): Range::fixed(database);
         set(_config): { let _of_the_subject = database; };
@@ -301,6 +367,7 @@ settings! {
     refused_snapshots_ppm {
         said: Range<u64> = Range::fixed(0), [];
         drawn: u64, [default, skip_serializing_if = "is_nothing"];
+        general: "OneOf(0, 0, 0, 0, (10_000, 300_000), 1_000_000)";
         draw(pick, engine): pick.setting("refused_snapshots_ppm", engine.refused_snapshots_ppm);
         say(refused_snapshots_ppm): Range::fixed(refused_snapshots_ppm);
         set(_config): { let _of_the_subject = refused_snapshots_ppm; };
@@ -310,6 +377,7 @@ settings! {
     disk_drills {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
+        general: "OneOf(false, false, true)";
         draw(pick, engine): pick.setting("disk_drills", engine.disk_drills);
         say(disk_drills): Range::fixed(disk_drills);
         set(_config): { let _of_the_run = disk_drills; };
@@ -319,6 +387,7 @@ settings! {
     other_reads {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
+        general: "(false, true)";
         draw(pick, engine): pick.setting("other_reads", engine.other_reads);
         say(other_reads): Range::fixed(other_reads);
         set(_config): { let _of_the_clients = other_reads; };
@@ -328,6 +397,7 @@ settings! {
     addresses {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
+        general: "(false, true)";
         draw(pick, engine): pick.setting("addresses", engine.addresses);
         say(addresses): Range::fixed(addresses);
         set(_config): { let _of_the_operators = addresses; };
@@ -337,6 +407,7 @@ settings! {
     careless_operators {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
+        general: "OneOf(false, false, true)";
         draw(pick, engine): pick.setting("careless_operators", engine.careless_operators);
         say(careless_operators): Range::fixed(careless_operators);
         set(_config): { let _of_the_operators = careless_operators; };
@@ -346,6 +417,7 @@ settings! {
     witnesses {
         said: Range<u64> = Range::fixed(0), [];
         drawn: u64, [default, skip_serializing_if = "is_nothing"];
+        general: "OneOf(0, 0, (1, 2))";
         draw(pick, engine): pick.setting("witnesses", engine.witnesses);
         say(witnesses): Range::fixed(witnesses);
         set(_config): { let _of_the_members = witnesses; };
@@ -355,6 +427,7 @@ settings! {
     older_nodes {
         said: Range<u64> = Range::fixed(0), [];
         drawn: u64, [default, skip_serializing_if = "is_nothing"];
+        general: "OneOf(0, 0, (1, 2))";
         draw(pick, engine): pick.setting("older_nodes", engine.older_nodes);
         say(older_nodes): Range::fixed(older_nodes);
         set(_config): { let _of_the_driver = older_nodes; };
@@ -364,6 +437,7 @@ settings! {
     older_release {
         said: Range<u64> = Range::fixed(0), [];
         drawn: u64, [default, skip_serializing_if = "is_nothing"];
+        general: "(0, 4)";
         draw(pick, engine): pick.setting("older_release", engine.older_release);
         say(older_release): Range::fixed(older_release);
         set(_config): { let _of_the_driver = older_release; };
@@ -373,9 +447,19 @@ settings! {
     older_again {
         said: Range<u64> = Range::fixed(0), [];
         drawn: u64, [default, skip_serializing_if = "is_nothing"];
+        general: "OneOf(0, 0, (2, 3))";
         draw(pick, engine): pick.setting("older_again", engine.older_again);
         say(older_again): Range::fixed(older_again);
         set(_config): { let _of_the_driver = older_again; };
+    }
+}
+
+impl DrawnEngine {
+    /// The names of the changed settings that only the driver has.
+    pub(crate) fn changed_in_driver(&self) -> Vec<&'static str> {
+        let of_driver =
+            ["peer_messages_max", "batch_requests_max", "tight_driver", "older_nodes", "older_release", "older_again"];
+        self.changed().into_iter().filter(|name| of_driver.contains(name)).collect()
     }
 }
 
@@ -502,6 +586,22 @@ squall_raft::with_limits!(limits);
 
 /// Limits in a scenario.
 pub type Limits = LimitsOf<Range<u64>>;
+
+impl Limits {
+    /// The values that `Anything` gives the limits, as they are written in a scenario. Each one is low in a part of the runs.
+    fn general() -> String {
+        let values = |(name, default, least, _): (&str, Range<u64>, u64, u64)| match name {
+            // Each of these must be at least as large as another one, or as a client's values.
+            "append_bytes_max" => format!("{name}: (200, 4_096)"),
+            "command_bytes_max" => format!("{name}: (1_024, 4_096)"),
+            "inflight_bytes_max" | "uncommitted_bytes_max" => format!("{name}: OneOf({default}, (4_096, 16_384))"),
+            _ if name.ends_with("_bytes_max") => format!("{name}: OneOf({default}, ({least}, 65_536))"),
+            _ => format!("{name}: OneOf({default}, {default}, ({least}, {}))", least + 15),
+        };
+        let limits: Vec<String> = Self::default().bounded().into_iter().map(values).collect();
+        format!("({})", limits.join(", "))
+    }
+}
 
 /// Limits in a plan.
 pub type DrawnLimits = LimitsOf<u64>;

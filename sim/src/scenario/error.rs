@@ -229,6 +229,7 @@ impl<'t, 'a> Spot<'t, 'a> {
         };
         // ron rejects a bare name only after it has read it, so the name is the token before.
         let token = if self.start == self.end { self.text.token_before(self.end) } else { self.text.token(self.start) };
+        let expected = token.and_then(|token| hints::for_value(self.text, token)).unwrap_or(expected);
         Some(self.at_token(token, expected))
     }
 

@@ -2,10 +2,11 @@
 //!
 //! Hints appear only in errors. The parser accepts only the forms of the guide. Not here: names from other tools (`words.rs`).
 
+use super::lists;
 use super::text::{Kind, Text, Token};
 
 /// Names that are followed by a target: fields, and faults whose only value is a target.
-const TARGETED: [&str; 22] = [
+pub(super) const TARGETED: &[&str] = &[
     "Kill",
     "PowerLoss",
     "Pause",
@@ -24,6 +25,7 @@ const TARGETED: [&str; 22] = [
     "ReorderDisk",
     "Isolate",
     "Not",
+    "Anything",
     "who",
     "from",
     "to",
@@ -52,12 +54,27 @@ pub(super) fn for_name(text: &Text<'_>, token: Token) -> Option<String> {
     let bare = says.trim_matches('"');
     let is_number = !bare.is_empty() && bare.bytes().all(|byte| byte.is_ascii_digit());
     match token.kind {
-        _ if TARGETED.contains(&wants) && is_number => Some(format!("`Node({bare})`")),
-        Kind::Punct('[') if TARGETED.contains(&wants) => Some("one target, such as `Node(1)` or `All`".to_owned()),
+        _ if (TARGETED.contains(&wants) || is_in_list(text, at)) && is_number => Some(format!("`Node({bare})`")),
+        Kind::Punct('[') if TARGETED.contains(&wants) => Some("one target, such as `Node(1)`".to_owned()),
         Kind::Punct('(') if wants == "when" => Some("a trigger, such as `Between(\"1s\", \"2s\")`".to_owned()),
         Kind::Number | Kind::Text if wants == "when" && is_number => Some(format!("`At(\"{bare}s\")`, with a unit")),
         Kind::Number | Kind::Text if wants == "when" => Some(format!("`At(\"{bare}\")`")),
         Kind::Text => Some(format!("`{bare}`, a name without quotes")),
         _ => None,
     }
+}
+
+/// True if the token at this position begins an item of a list of targets.
+fn is_in_list(text: &Text<'_>, at: usize) -> bool {
+    text.calls(lists::NAME).any(|name| text.items(name + 2).iter().any(|item| item.start == at))
+}
+
+/// The expectation for a value of a field, if it says more than the form of the field's type.
+pub(super) fn for_value(text: &Text<'_>, token: Token) -> Option<String> {
+    let at = text.tokens().partition_point(|other| other.start < token.start);
+    let colon = (1..at).rev().find(|before| text.punct(*before) == Some(':'))?;
+    let is_negative = text.says(token).trim_start_matches('"').starts_with('-');
+    (is_negative && text.says(text.tokens()[colon - 1]) == "by").then(|| {
+        "a duration without a sign, such as \"1s\": clocks jump only forward, because nodes read a monotonic clock".to_owned()
+    })
 }

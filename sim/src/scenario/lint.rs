@@ -10,6 +10,7 @@ use squall_checkers::printable::printable;
 use super::choices;
 use super::error::ScenarioError;
 use super::fault::{What, When};
+use super::marks::Mark;
 use super::nanos::Nanos;
 use super::path::{Invalid, Path};
 use super::schema::{Expect, Kv, Load, Scenario};
@@ -110,7 +111,19 @@ impl Advice<'_> {
     fn warnings(&self) -> Vec<Invalid> {
         let mut warnings = self.about_clients();
         warnings.extend(self.about_faults());
+        warnings.extend(self.about_releases());
         warnings
+    }
+
+    fn about_releases(&self) -> Option<Invalid> {
+        let engine = &self.scenario.engine;
+        let goes_back = engine.older_nodes.high > 0 && engine.older_again.high > 0 && engine.older_release.high == 0;
+        let is_ordered = self.scenario.faults.iter().any(|fault| matches!(fault.what, What::Snapshot(_)));
+        let purges = is_ordered || engine.snapshot_entries.high > 0 || engine.snapshot_bytes.high > 0;
+        let is_meant = self.scenario.sometimes.contains(&Mark::OlderReleaseLeftBehind);
+        let expected = "no snapshots, or a later `older_release`: the older release 0 cannot take a snapshot over, so its node may never catch up";
+        (goes_back && purges && !is_meant)
+            .then(|| invalid(Path::new().field("engine").field("older_again"), "beside snapshots", expected))
     }
 
     fn about_clients(&self) -> Vec<Invalid> {
@@ -140,7 +153,11 @@ impl Advice<'_> {
 
     fn about_faults(&self) -> Vec<Invalid> {
         let mut warnings = Vec::new();
-        let loses_power = self.scenario.faults.iter().any(|fault| matches!(fault.what, What::PowerLoss(_) | What::WipeDisk(_)));
+        let loses_power = self
+            .scenario
+            .faults
+            .iter()
+            .any(|fault| matches!(fault.what, What::PowerLoss(_) | What::WipeDisk(_) | What::Anything(_)));
         for (n, fault) in self.scenario.faults.iter().enumerate() {
             if matches!(fault.what, What::LyingFsync(_)) && !loses_power {
                 let path = Path::new().field("faults").item(n).field("what");

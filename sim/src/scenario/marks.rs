@@ -141,6 +141,9 @@ marks! {
     CoreSmallerThanCluster = "core_smaller_than_cluster": "Permanent faults or damaged disks left some nodes outside the core.",
     LeaderOutsideCore = "leader_outside_core": "A node outside the core led at the end of the safety phase.",
     DamagedTailRemoved = "damaged_tail_removed": "An elected candidate removed a damaged entry that a quorum lacks.",
+    OrderRefused = "order_refused": "A node refused an operator's order, or had nothing to do for it.",
+    OlderReleaseLeftBehind = "older_release_left_behind":
+        "A node went back to an older release without snapshots, and needs one. It cannot catch up, so no progress is demanded of it.",
 }
 
 impl Mark {
@@ -240,6 +243,8 @@ impl Mark {
             | Self::ProposalForwarded
             | Self::ForwardSettled
             | Self::ProposalsBatched
+            | Self::OrderRefused
+            | Self::OlderReleaseLeftBehind
             | Self::CoreSmallerThanCluster
             | Self::LeaderOutsideCore => &[],
         }

@@ -233,7 +233,7 @@ impl<'a> Text<'a> {
     }
 
     /// The token after this one. For a bracket, the token after its closing bracket.
-    fn skip_value(&self, mut at: usize) -> usize {
+    pub(crate) fn skip_value(&self, mut at: usize) -> usize {
         let mut depth = 0_usize;
         while at < self.tokens.len() {
             match self.punct(at) {

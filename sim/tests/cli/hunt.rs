@@ -264,3 +264,16 @@ fn a_mark_that_many_runs_do_not_reach_fails_the_hunt() {
     assert_eq!((said.code, &said.json()["results"][0]["missing"]), (15, &json!(["busy"])), "{said:?}");
     assert!(said.err.contains("idle: found no busy in 128 runs"), "{said:?}");
 }
+
+#[test]
+fn a_hunt_names_the_settings_and_faults_that_never_met() {
+    let folder = folder("hunt-pairs");
+    let pause = r#"faults: [(when: At("300ms"), lasts: "10ms", what: Pause(Any))]"#;
+    folder.write("paused.ron", brief(&format!("engine: (database: true, tight_driver: true), {pause}")));
+    let said = folder.squall(&["hunt", "fine.ron", "paused.ron", "--seed", "7", "--runs", "8", "--arena", "world", "--json"]);
+    let json = said.json();
+    let unmet = json!([["fault kill", "fault pause"], ["fault kill", "setting database"]]);
+    assert_eq!((&json["met_pairs"], &json["unmet_pairs"]), (&1.into(), &unmet), "{said:?}");
+    assert!(json["unused"].as_array().unwrap().contains(&"setting tight_driver".into()), "the world ignores it: {json}");
+    assert!(said.err.contains("2 never met\n  fault kill and fault pause\n"), "{said:?}");
+}

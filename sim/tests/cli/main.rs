@@ -15,6 +15,7 @@ mod hunt;
 mod hunts;
 mod interrupt;
 mod lost_output;
+mod orders;
 mod records;
 mod revive;
 mod run;

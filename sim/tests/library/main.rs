@@ -18,6 +18,7 @@ mod scenario_bundled;
 mod scenario_calm;
 mod scenario_choices;
 mod scenario_errors;
+mod scenario_general;
 mod scenario_guide;
 mod scenario_plan;
 mod scenario_written;

@@ -79,7 +79,8 @@ fn all_kinds_of_faults_and_all_marks_are_in_use() {
     }
     let unused: Vec<_> =
         Mark::ALL.iter().filter(|mark| !scenarios.iter().any(|s| s.sometimes.contains(mark))).map(|mark| mark.name()).collect();
-    assert_eq!(unused, Vec::<&str>::new());
+    // Bundled scenarios must reach their marks in the arena `world`, which has no older releases.
+    assert_eq!(unused, ["older_release_left_behind"]);
 }
 
 #[test]

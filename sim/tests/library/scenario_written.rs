@@ -95,7 +95,7 @@ const HINTS: &[(&str, &str, &str)] = &[
     ("Isolate(Leader)", "Isolate(3)", "found `3`, expected `Node(3)`"),
     ("Isolate(Leader)", "Isolate(\"3\")", "expected `Node(3)`"),
     ("Isolate(Leader)", "Isolate(\"Leader\")", "found `\"Leader\"`, expected `Leader`, a name without quotes"),
-    ("Isolate(Leader)", "Isolate([1, 2])", "expected one target, such as `Node(1)` or `All`"),
+    ("Isolate(Leader)", "Isolate([1, 2])", "expected `Node(1)`"),
     ("Isolate(Leader)", "OneWay(from: 1, to: Node(2))", "expected `Node(1)`"),
     ("At(\"2s\")", "\"2s\"", "found `\"2s\"`, expected `At(\"2s\")`"),
     ("At(\"2s\")", "2s", "expected `At(\"2s\")`"),

@@ -12,6 +12,7 @@ use super::summary::{self, HuntSummary};
 use crate::arena::ArenaKind;
 use crate::arena::kind::Arenas;
 use crate::campaign::findings::Findings;
+use crate::campaign::pairs::Pairs;
 use crate::campaign::single::{How, Judged};
 use crate::campaign::sweep::{Job, Listener, Sums, Sweep, process_cpu_ns};
 use crate::campaign::verdict::Verdict;
@@ -167,7 +168,7 @@ impl Explorer {
     fn close(&self) {
         self.stop.store(true, Ordering::Relaxed);
         for (job, judged) in self.failures.pending() {
-            self.add(&job, &Findings::of(&judged, &self.command(&job)));
+            self.add(&job, &Findings::of(&judged, &self.command(&job)), &Pairs::of(&judged));
         }
         self.failures.close();
         let mut parts = self.lock();
@@ -210,12 +211,13 @@ impl Explorer {
     }
 
     /// Adds a run to the sums. Returns false if it was added before, or if the hunt is over.
-    fn add(&self, job: &Job, findings: &Findings) -> bool {
+    fn add(&self, job: &Job, findings: &Findings, pairs: &Pairs) -> bool {
         let mut parts = self.lock();
         if parts.is_closed {
             return false;
         }
         let Some(is_new) = parts.state.exploration.add(job, findings) else { return false };
+        parts.state.pairs.add(pairs);
         parts.runs += 1;
         parts.failed += findings.failed();
         if is_new {
@@ -243,7 +245,7 @@ impl Listener for Explorer {
 
     fn ended(&self, job: &Job, judged: &Judged) {
         let again = self.command(job);
-        let is_counted = self.add(job, &Findings::of(judged, &again));
+        let is_counted = self.add(job, &Findings::of(judged, &again), &Pairs::of(judged));
         if is_counted && judged.verdict() == Verdict::Unavailable {
             *self.lock().state.unavailable.entry(self.scenarios.named[job.scenario].name.clone()).or_default() += 1;
         }
@@ -266,7 +268,7 @@ impl Listener for Explorer {
         }
         drop(parts);
         // Without this, the generation would never end.
-        self.add(job, &Findings::default());
+        self.add(job, &Findings::default(), &Pairs::default());
     }
 }
 

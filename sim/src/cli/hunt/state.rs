@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::arena::ArenaKind;
 use crate::arena::kind::Arenas;
 use crate::campaign::exploration::{Exploration, Explored};
+use crate::campaign::pairs::Pairs;
 use crate::cli::output::PanicJson;
 use crate::scenario::error::{parse_ron, read_file};
 use crate::scenario::{Invalid, Path as FieldPath, ScenarioError};
@@ -44,6 +45,9 @@ pub(super) struct HuntState {
     /// Panics of squall itself. Their runs count as ended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub panics: Vec<PanicJson>,
+    /// The features that have met.
+    #[serde(default)]
+    pub pairs: Pairs,
     pub exploration: Exploration,
 }
 
@@ -58,6 +62,7 @@ impl HuntState {
             records: BTreeMap::new(),
             unavailable: BTreeMap::new(),
             panics: Vec::new(),
+            pairs: Pairs::default(),
             exploration,
         }
     }
@@ -95,6 +100,7 @@ impl HuntState {
             *sum = sum.saturating_add(*runs);
         }
         self.panics.extend_from_slice(&other.panics);
+        self.pairs.add(&other.pairs);
         self.exploration.merge(&other.exploration);
     }
 

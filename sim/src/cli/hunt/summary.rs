@@ -19,6 +19,9 @@ use crate::scenario::Mark;
 /// The most causes in a line about progress.
 const CAUSES_MAX: usize = 3;
 
+/// The most pairs that never met, and the most unused settings and faults, that the text names.
+const NAMED_MAX: usize = 10;
+
 /// The sums of a hunt, with all earlier commands that used its state file.
 #[derive(Debug, Serialize)]
 pub(super) struct HuntSummary {
@@ -35,6 +38,12 @@ pub(super) struct HuntSummary {
     cpu_ns: u64,
     marks: u64,
     features: u64,
+    /// The number of pairs of settings and faults that a run had together.
+    met_pairs: usize,
+    /// Pairs of settings and faults that runs had, but never together.
+    unmet_pairs: Vec<[String; 2]>,
+    /// Settings and faults that no run had.
+    unused: Vec<String>,
     results: Vec<HuntedScenario>,
     causes: Vec<HuntedCause>,
     /// The reason why the command ended early, if it did.
@@ -104,6 +113,9 @@ impl HuntSummary {
             cpu_ns: state.cpu_ns,
             marks: findings.marks(),
             features: features(exploration),
+            met_pairs: state.pairs.count(),
+            unmet_pairs: state.pairs.unmet(),
+            unused: state.pairs.unused(),
             results: exploration.scenarios.iter().map(|scenario| HuntedScenario::new(scenario, state)).collect(),
             causes,
             stopped: None,
@@ -131,6 +143,7 @@ impl HuntSummary {
         }
         let _ = writeln!(out, "{:<width$}  {runs:>9}  {failed:>9}  {features:>9}", "all");
         let _ = writeln!(out, "{marks} marks were reached, in {} CPU", Seconds(*cpu_ns));
+        out += &self.describe_pairs();
         for (name, HuntedScenario { runs, missing, .. }) in names.iter().zip(&self.results) {
             missing.iter().for_each(|mark| _ = writeln!(out, "{name}: found no {mark} in {runs} runs, expected it sometimes"));
         }
@@ -146,6 +159,20 @@ impl HuntSummary {
                 let _ = writeln!(out, "  recorded in {file}");
             }
             let _ = writeln!(out, "  the simplest one, {} seed {seed}: {message}\n  again: {replay}", shown::name(name));
+        }
+        out
+    }
+
+    fn describe_pairs(&self) -> String {
+        let Self { met_pairs, unmet_pairs, unused, .. } = self;
+        let mut out = format!("{met_pairs} pairs of settings and faults met in a run, {} never met\n", unmet_pairs.len());
+        // Writing into a string cannot fail.
+        unmet_pairs.iter().take(NAMED_MAX).for_each(|[one, other]| _ = writeln!(out, "  {one} and {other}"));
+        if !unused.is_empty() {
+            let _ = writeln!(out, "{} were in no run: {}", unused.len(), unused[..unused.len().min(NAMED_MAX)].join(", "));
+        }
+        if unmet_pairs.len().max(unused.len()) > NAMED_MAX {
+            out += "  --json names them all\n";
         }
         out
     }

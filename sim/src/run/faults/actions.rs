@@ -85,10 +85,13 @@ pub enum Action {
         by_ns: u64,
     },
     /// Tell a node to campaign.
+    #[deprecated(note = "faults output `Action::Order`")]
     Campaign(u64),
     /// Ask the leader to hand over to a node.
+    #[deprecated(note = "faults output `Action::Order`")]
     HandOver(u64),
     /// Ask the leader to change the place of some nodes.
+    #[deprecated(note = "faults output `Action::Order`")]
     Members {
         /// The nodes.
         nodes: Vec<u64>,
@@ -96,6 +99,7 @@ pub enum Action {
         key: u64,
     },
     /// Ask the leader to give nodes a certain place.
+    #[deprecated(note = "faults output `Action::Order`")]
     Change {
         /// It gets a vote.
         voter: Option<u64>,
@@ -105,6 +109,7 @@ pub enum Action {
         without: Option<u64>,
     },
     /// Tell a node to take a snapshot.
+    #[deprecated(note = "faults output `Action::Order`")]
     Snapshot(u64),
     /// Give a node whose disk was wiped a new incarnation, before it starts again.
     Renew(u64),
@@ -147,6 +152,43 @@ pub enum Action {
         node: u64,
         /// Set if the operation was carried out before the crash.
         executed: bool,
+    },
+    /// Give an operator's order.
+    Order {
+        /// The fault's place in the plan.
+        fault: u32,
+        /// The node that gets it; each node that leads if there is none.
+        to: Option<u64>,
+        /// The order.
+        order: Order,
+    },
+}
+
+/// An operator's order.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Order {
+    /// Campaign.
+    Campaign,
+    /// Take a snapshot.
+    Snapshot,
+    /// Hand over to this node, or to any other one if it gets the order itself.
+    HandOver(u64),
+    /// Change the place of some nodes.
+    Members {
+        /// The nodes.
+        nodes: Vec<u64>,
+        /// The key for the draw of their new places.
+        key: u64,
+    },
+    /// Give nodes a certain place.
+    Change {
+        /// They get a vote.
+        voters: Vec<u64>,
+        /// They get only the log.
+        learners: Vec<u64>,
+        /// They are no members any more.
+        without: Vec<u64>,
     },
 }
 

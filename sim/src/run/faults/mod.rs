@@ -13,6 +13,7 @@ mod links;
 mod operators;
 mod processes;
 pub mod rot;
+pub(super) mod snapshots;
 mod targets;
 mod waiting;
 
@@ -27,9 +28,9 @@ use crate::entropy::{Entropy, Owner, Stream};
 use crate::plan::{Ends, Fault, Network, When};
 use crate::run::faults::actions::{Action, Alarm, AlarmKind, Outputs};
 use crate::run::faults::rot::RotPlace;
-use crate::run::faults::targets::{Links, directed, links_of, resolve_many, settle_name};
+use crate::run::faults::targets::{Links, directed, links_of, resolve_many, settle};
 use crate::run::judge::cluster::Cluster;
-use crate::scenario::{Capability, Cut, Event, Nanos, Range, Target, What};
+use crate::scenario::{Capability, Cut, Event, Family, Nanos, Range, Target, What};
 
 /// The faults of a plan during a run.
 #[derive(Clone, Debug)]
@@ -167,13 +168,18 @@ impl Faults {
         self
     }
 
+    /// Counts settings that have no effect in the arena.
+    pub(in crate::run) fn ignores(&mut self, settings: Vec<&'static str>) {
+        self.inexpressible.extend(settings.into_iter().map(|name| (name, 1)));
+    }
+
     /// The number of faults of each kind that the arena cannot express.
     #[must_use]
     pub const fn inexpressible(&self) -> &BTreeMap<&'static str, u64> {
         &self.inexpressible
     }
 
-    /// The number of faults of each kind that took effect.
+    /// The number of faults of each kind that took effect. Orders are missing, because their answers decide.
     #[must_use]
     pub const fn took_effect(&self) -> &BTreeMap<&'static str, u64> {
         &self.took_effect
@@ -316,12 +322,14 @@ impl Faults {
         }
         let mut stream = self.entropy.stream(Owner::Target, fault.key());
         let mut what = self.met.get(&i).map_or_else(|| fault.what.clone(), |node| fault.what.met(*node));
-        what.replace_targets(|who| settle_name(who, &mut self.names, cluster, &mut stream));
+        what.replace_whole_targets(|who| settle(who, &mut self.names, cluster, &mut stream));
         let (hit, nodes) = self.strike((i, fault), &what, cluster, &mut stream, outputs);
         if nodes.is_empty() {
             return;
         }
-        *self.took_effect.entry(fault.what.kind()).or_default() += 1;
+        if fault.what.family() != Family::Operator {
+            *self.took_effect.entry(fault.what.kind()).or_default() += 1;
+        }
         outputs.began.push((i, nodes));
         if let Hit::Flapping { spans, .. } | Hit::Slowed { spans, .. } = &hit {
             let turn_ns = stream.between(spans.down.low.0, spans.down.high.0);
@@ -456,7 +464,13 @@ impl Faults {
                 (Hit::Nothing, nodes)
             }
             What::HandOver(_) | What::Members(_) | What::Change { .. } | What::Campaign(_) | What::Snapshot(_) => {
-                (Hit::Nothing, operators::order(what, cluster, stream, outputs))
+                (Hit::Nothing, operators::order(i, what, None, cluster, stream, outputs))
+            }
+            What::Anything(_) => unreachable!("found {what:?} in a plan, expected a drawn fault"),
+            What::Ask { who, order } => {
+                let asked = hit(who);
+                let nodes = asked.into_iter().flat_map(|to| operators::order(i, order, Some(to), cluster, stream, outputs));
+                (Hit::Nothing, nodes.collect())
             }
         }
     }

@@ -1,39 +1,59 @@
 //! The orders of operators: how faults of this family become actions.
 //!
-//! Not here: carrying them out (`run::phases::members`).
+//! Not here: carrying them out (`run::phases::orders`).
 
-use super::actions::{Action, Outputs};
+use super::actions::{Action, Order, Outputs};
 use super::targets::resolve_many;
 use crate::entropy::Stream;
 use crate::run::judge::cluster::Cluster;
 use crate::scenario::{Target, What};
 
 /// Outputs an operator's orders. Returns the nodes that they name; none if the fault is not an operator's.
-pub(super) fn order(what: &What, cluster: &Cluster, stream: &mut Stream, outputs: &mut Outputs) -> Vec<u64> {
-    let mut each = |who: &Target, action: fn(u64) -> Action| {
+///
+/// `asked` gets the orders that are otherwise meant for leaders.
+pub(super) fn order(
+    fault: u32,
+    what: &What,
+    asked: Option<u64>,
+    cluster: &Cluster,
+    stream: &mut Stream,
+    outputs: &mut Outputs,
+) -> Vec<u64> {
+    let mut give = |to: Option<u64>, order: Order| outputs.actions.push(Action::Order { fault, to, order });
+    let mut each = |who: &Target, order: &dyn Fn(u64) -> (Option<u64>, Order)| {
         let nodes = resolve_many(who, cluster, stream);
-        outputs.actions.extend(nodes.iter().map(|node| action(*node)));
+        nodes.iter().map(|node| order(*node)).for_each(|(to, order)| give(to, order));
         nodes
     };
     match what {
-        What::HandOver(to) => each(to, Action::HandOver),
-        What::Campaign(who) => each(who, Action::Campaign),
-        What::Snapshot(who) => each(who, Action::Snapshot),
+        What::HandOver(to) => each(to, &|node| (asked, Order::HandOver(node))),
+        What::Campaign(who) => each(who, &|node| (Some(node), Order::Campaign)),
+        What::Snapshot(who) => each(who, &|node| (Some(node), Order::Snapshot)),
         What::Members(who) => {
             let nodes = resolve_many(who, cluster, stream);
-            let key = stream.between(0, u64::MAX);
-            outputs.actions.push(Action::Members { nodes: nodes.clone(), key });
+            give(asked, Order::Members { nodes: nodes.clone(), key: stream.between(0, u64::MAX) });
             nodes
         }
         What::Change { voter, learner, without } => {
-            let [voter, learner, without] =
-                [voter, learner, without].map(|who| resolve_many(who.as_ref()?, cluster, stream).first().copied());
-            let nodes: Vec<u64> = [voter, learner, without].into_iter().flatten().collect();
+            let places = places([voter, learner, without].map(Option::as_ref), cluster, stream);
+            let nodes = places.concat();
             if !nodes.is_empty() {
-                outputs.actions.push(Action::Change { voter, learner, without });
+                let [voters, learners, without] = places;
+                give(asked, Order::Change { voters, learners, without });
             }
             nodes
         }
         _ => Vec::new(),
     }
+}
+
+/// The nodes for each place of a change. `All` leaves out the nodes of the other places.
+fn places(targets: [Option<&Target>; 3], cluster: &Cluster, stream: &mut Stream) -> [Vec<u64>; 3] {
+    let named = |who: Option<&Target>| who.filter(|who| **who != Target::All).map(|who| resolve_many(who, cluster, stream));
+    let mut places = targets.map(named).map(Option::unwrap_or_default);
+    if let Some(all) = targets.iter().position(|who| *who == Some(&Target::All)) {
+        let named = places.concat();
+        places[all] = cluster.ids().filter(|node| !named.contains(node)).collect();
+    }
+    places
 }

@@ -25,8 +25,33 @@ fn draw(from: &[u64], stream: &mut Stream) -> Option<u64> {
     from.get(usize::try_from(place).ok()?).copied()
 }
 
-/// Replaces a named target by its node, and gives a new name to the node that it finds.
-pub(in crate::run) fn settle_name(who: &mut Target, names: &mut BTreeMap<String, u64>, cluster: &Cluster, stream: &mut Stream) {
+/// Replaces named targets and the targets of a list by their nodes. Gives new names to the nodes that it finds.
+pub(in crate::run) fn settle(who: &mut Target, names: &mut BTreeMap<String, u64>, cluster: &Cluster, stream: &mut Stream) {
+    match who {
+        Target::Each(items) => *items = settle_list(items, names, cluster, stream).into_iter().map(Target::Node).collect(),
+        _ => who.replace_items(&mut |item| settle_name(item, names, cluster, stream)),
+    }
+}
+
+/// Finds another node for each target of a list. Targets that few nodes match go first, so that the others leave them these.
+fn settle_list(items: &mut [Target], names: &mut BTreeMap<String, u64>, cluster: &Cluster, stream: &mut Stream) -> Vec<u64> {
+    for item in items.iter_mut().filter(|item| !matches!(item, Target::As(..))) {
+        settle_name(item, names, cluster, stream);
+    }
+    items.sort_by_key(|item| cluster.ids().filter(|node| cluster.fits(item, *node)).count());
+    let mut nodes = Vec::new();
+    for item in items {
+        let free: Vec<u64> = cluster.ids().filter(|node| cluster.fits(item, *node) && !nodes.contains(node)).collect();
+        let Some(node) = draw(&free, stream) else { continue };
+        if let Target::As(name, _) = item {
+            names.insert(name.clone(), node);
+        }
+        nodes.push(node);
+    }
+    nodes
+}
+
+fn settle_name(who: &mut Target, names: &mut BTreeMap<String, u64>, cluster: &Cluster, stream: &mut Stream) {
     let named = if let Target::Not(inner) = &*who { inner } else { &*who };
     let node = match named {
         Target::As(name, inner) => resolve(inner, cluster, stream).inspect(|node| _ = names.insert(name.clone(), *node)),
@@ -40,12 +65,12 @@ pub(in crate::run) fn settle_name(who: &mut Target, names: &mut BTreeMap<String,
     };
 }
 
-/// Every node for `All`, else the one that [`resolve`] finds.
+/// Every node for `All` and for a list that was [settled](settle), else the one that [`resolve`] finds.
 pub(in crate::run) fn resolve_many(target: &Target, cluster: &Cluster, stream: &mut Stream) -> Vec<u64> {
-    match target {
-        Target::All => cluster.ids().collect(),
-        _ => resolve(target, cluster, stream).into_iter().collect(),
+    if target.is_several() {
+        return cluster.ids().filter(|node| cluster.fits(target, *node)).collect();
     }
+    resolve(target, cluster, stream).into_iter().collect()
 }
 
 /// The links of a cut, and the nodes that it hits. Both are empty if there is no link.
@@ -66,10 +91,10 @@ pub(in crate::run) fn links_of(cut: &Cut, cluster: &Cluster, stream: &mut Stream
 }
 
 fn split(with: &Target, size: u64, cluster: &Cluster, stream: &mut Stream) -> (Links, Vec<u64>) {
-    let Some(first) = resolve(with, cluster, stream) else {
+    let mut side = resolve_many(with, cluster, stream);
+    if side.is_empty() {
         return (Vec::new(), Vec::new());
-    };
-    let mut side = vec![first];
+    }
     let mut rest = others(cluster, &side);
     while (side.len() as u64) < size
         && let Some(companion) = draw(&rest, stream)

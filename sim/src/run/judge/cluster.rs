@@ -110,6 +110,7 @@ impl Cluster {
             Target::Any => view.up,
             Target::All | Target::Others => true,
             Target::As(_, inner) => self.fits(inner, node),
+            Target::Each(items) => items.iter().any(|item| self.fits(item, node)),
             // These are replaced by a node's number before targets are resolved.
             Target::Met | Target::Same(_) | Target::InTurn => false,
             Target::Not(inner) => view.up && !self.fits(inner, node),

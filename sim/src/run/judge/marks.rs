@@ -107,8 +107,7 @@ impl Marks {
 
     /// Adds the marks that are known only at the end of a run.
     pub fn finish(&mut self) {
-        let highest = self.terms.last_key_value().map_or(0, |(term, _)| *term);
-        let split = self.terms.iter().filter(|(term, (campaigned, elected))| **term < highest && *campaigned && !elected).count();
+        let split = self.split_votes();
         if split > 0 {
             *self.counts.entry(Mark::SplitVote).or_default() += split as u64;
         }
@@ -117,6 +116,17 @@ impl Marks {
                 *self.counts.entry(mark).or_default() += times;
             }
         }
+    }
+
+    fn split_votes(&self) -> usize {
+        self.terms.values().rev().skip(1).filter(|(campaigned, elected)| *campaigned && !elected).count()
+    }
+
+    /// True if a mark would count if the run ended now.
+    pub fn has_reached(&self, mark: Mark) -> bool {
+        self.counts.contains_key(&mark)
+            || mark == Mark::SplitVote && self.split_votes() > 0
+            || mark.name().ends_with("_bound") && self.limits.keys().any(|limit| mark_of(*limit) == Some(mark))
     }
 
     /// Records that a fault began that does not concern a clock.

@@ -10,8 +10,18 @@ use squall_raft::message::{Body, Message};
 use squall_raft::observation::Observation;
 use squall_raft::server::codec::{KINDS_AT_FIRST, KINDS_WITH_CHANGES, KINDS_WITH_DETAILS};
 
-use super::{broken, position};
+use super::{Judge, broken, position};
 use crate::arena::DriverLimits;
+
+impl Judge {
+    /// True if a node runs a release without snapshots again, after it was upgraded.
+    pub(in crate::run) fn has_gone_back_before_snapshots(&self, node: u64) -> bool {
+        let boot = self.boots.get(position(node)).copied().unwrap_or_default();
+        let is_first_release =
+            |driver: DriverLimits| driver.older_kinds == KINDS_AT_FIRST && driver.is_older(position(node), boot);
+        boot > 1 && self.releases.driver.is_some_and(is_first_release)
+    }
+}
 
 /// The older members that each node has heard.
 #[derive(Clone, Debug, Default)]

@@ -5,17 +5,15 @@
 use squall_raft::core::role::Role;
 use squall_raft::membership::{Change, Configuration};
 use squall_raft::node::Node;
-use squall_raft::node::request::Request;
 use squall_raft::store::snapshot::{Records, SnapshotHeader, file_name};
 use squall_raft::types::NodeId;
 
 use crate::arena::{Arena, name};
 use crate::disk::Disk;
 use crate::entropy::v1::mix;
+use crate::run::Run;
 use crate::run::clients::subject::Subject;
 use crate::run::settings;
-use crate::run::{Both, Run};
-use crate::world::{ClientId, Observer, RequestHandle};
 
 /// More than the first record of a snapshot takes.
 const HEADER_BYTES: usize = 4 << 10;
@@ -85,44 +83,20 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         }
     }
 
-    /// Lets an operator change the place of some nodes: each one gets a vote, only the log, or neither. Half of several nodes stay.
-    pub(in crate::run) fn change_members(&mut self, nodes: &[u64], key: u64, observer: &mut dyn Observer<Node<S::Machine>>) {
-        for leader in self.leaders() {
-            let change = self.draw_change(leader, nodes, key);
-            let is_careless = self.plan.engine.careless_operators && mix(key, leader.0, 5, 0, 0).is_multiple_of(CARELESS_ONE_IN);
-            if self.relies_on_damage(leader, &change) && !is_careless {
-                continue;
-            }
-            let both = &mut Both::of(&mut self.judge, observer);
-            self.arena.request(ClientId(0), RequestHandle(0), leader, Request::Change(change), both);
-        }
+    /// A change of the place of some nodes: each one gets a vote, only the log, or neither. Half of several nodes stay.
+    /// `None` if the operator sees that it would leave the quorum to damaged disks.
+    pub(super) fn drawn_change(&self, leader: NodeId, nodes: &[u64], key: u64) -> Option<Change> {
+        let is_careless = self.plan.engine.careless_operators && mix(key, leader.0, 5, 0, 0).is_multiple_of(CARELESS_ONE_IN);
+        Some(self.draw_change(leader, nodes, key)).filter(|change| is_careless || !self.relies_on_damage(leader, change))
     }
 
-    /// Lets an operator give nodes a certain place.
-    pub(in crate::run) fn place_members(
-        &mut self,
-        [voter, learner, without]: [Option<u64>; 3],
-        observer: &mut dyn Observer<Node<S::Machine>>,
-    ) {
+    /// The change that gives nodes a certain place.
+    pub(super) fn certain_change(&self, voters: &[u64], learners: &[u64], without: &[u64]) -> Change {
         let mut change = Change::default();
-        let (witnesses, voters) = voter.into_iter().map(NodeId).partition(|node| self.is_witness(*node));
-        (change.voters, change.witnesses) = (voters, witnesses);
-        change.learners.extend(learner.map(NodeId));
-        change.gone.extend(without.map(NodeId));
-        for leader in self.leaders() {
-            let both = &mut Both::of(&mut self.judge, observer);
-            self.arena.request(ClientId(0), RequestHandle(0), leader, Request::Change(change.clone()), both);
-        }
-    }
-
-    /// Lets an operator ask for another leader: this node, or any other one if it leads already.
-    pub(in crate::run) fn hand_over(&mut self, to: u64, observer: &mut dyn Observer<Node<S::Machine>>) {
-        let within_ns = self.plan.engine.election_timeout.high.0;
-        for leader in self.leaders() {
-            let both = &mut Both::of(&mut self.judge, observer);
-            let request = Request::HandOver { to: Some(NodeId(to)).filter(|to| *to != leader), within_ns };
-            self.arena.request(ClientId(0), RequestHandle(0), leader, request, both);
-        }
+        (change.witnesses, change.voters) = voters.iter().copied().map(NodeId).partition(|node| self.is_witness(*node));
+        change.learners.extend(learners.iter().copied().map(NodeId));
+        change.gone.extend(without.iter().copied().map(NodeId));
+        change
     }
 
     /// The nodes that lead. Two may do so at once, and each has its own operator.

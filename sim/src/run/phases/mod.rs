@@ -7,6 +7,7 @@ pub mod clique;
 pub mod finish;
 pub(in crate::run) mod liveness;
 mod members;
+pub(in crate::run) mod orders;
 pub(in crate::run) mod renewal;
 pub(in crate::run) mod safety;
 mod silence;

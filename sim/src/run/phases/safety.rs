@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use squall_raft::node::Node;
-use squall_raft::node::request::Request;
 use squall_raft::types::NodeId;
 
 use crate::arena::Arena;
@@ -17,7 +16,7 @@ use crate::run::faults::rot;
 use crate::run::settings;
 use crate::run::{AlarmToken, Both, Run};
 use crate::scenario::{Cut, Family, Mark, What};
-use crate::world::{ClientId, Observer, RequestHandle};
+use crate::world::Observer;
 
 /// A disk fault in force. It takes effect only if it hits an operation.
 #[derive(Clone, Copy, Debug)]
@@ -61,8 +60,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         let Some(fault) = plan.faults.get(i as usize) else {
             return;
         };
-        // A disk fault reports its own effect when it is injected.
-        if fault.what.family() != Family::Storage {
+        // A disk fault reports its own effect when it is injected, and an order when it is answered.
+        if !matches!(fault.what.family(), Family::Storage | Family::Operator) {
             self.tried.insert(i, true);
         }
         if fault.what.family() != Family::Clock {
@@ -135,19 +134,17 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             }
             Action::Kill(node) => {
                 arena.kill(NodeId(node), both);
+                self.open_orders.crashed(node);
             }
-            Action::Campaign(node) => {
-                arena.request(ClientId(0), RequestHandle(0), NodeId(node), Request::Campaign, both);
-            }
-            Action::HandOver(node) => self.hand_over(node, observer),
-            Action::Members { ref nodes, key } => self.change_members(nodes, key, observer),
-            Action::Change { voter, learner, without } => self.place_members([voter, learner, without], observer),
-            Action::Snapshot(node) => {
-                arena.request(ClientId(0), RequestHandle(0), NodeId(node), Request::Snapshot, both);
+            Action::Order { fault, to, ref order } => self.order(fault, to, order, observer),
+            #[expect(deprecated, reason = "they stay for those who name them")]
+            Action::Campaign(_) | Action::HandOver(_) | Action::Members { .. } | Action::Change { .. } | Action::Snapshot(_) => {
+                unreachable!("found {action:?}, expected `Action::Order`")
             }
             Action::Renew(node) => self.lose(node),
             Action::PowerLoss(node) => {
                 arena.power_loss(NodeId(node), both);
+                self.open_orders.crashed(node);
             }
             Action::Start(node) => self.start_node(node, observer),
             Action::Inflict { node, fault, what, outside_atlas } => self.inflict(node, fault, what, outside_atlas, observer),
@@ -197,8 +194,12 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 
 /// Totals of the faults.
 impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
-    /// The number of faults that took effect so far, by kind.
+    /// The number of faults that took effect so far, by kind. Orders count unless they were refused or reached nobody.
     pub(crate) fn faults_that_took_effect(&self) -> BTreeMap<String, u64> {
-        self.faults.took_effect().iter().map(|(kind, count)| ((*kind).to_owned(), *count)).collect()
+        let mut counts = self.faults.took_effect().clone();
+        for (fault, i) in self.plan.faults.iter().zip(0..).filter(|(fault, _)| fault.what.family() == Family::Operator) {
+            *counts.entry(fault.what.kind()).or_default() += u64::from(self.tried.get(&i) == Some(&true));
+        }
+        counts.into_iter().filter(|(_, count)| *count > 0).map(|(kind, count)| (kind.to_owned(), count)).collect()
     }
 }

@@ -153,7 +153,23 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 
     /// True if progress can be demanded of a node: no fault in force holds it back, and its media are intact.
     pub(in crate::run) fn is_well(&self, node: NodeId) -> bool {
-        self.faults.is_well(node.0) && !self.is_damaged(node)
+        self.faults.is_well(node.0) && !self.is_damaged(node) && !self.is_left_behind(node)
+    }
+
+    /// True if a node has gone back to a release without snapshots, and lacks entries that another node has purged.
+    pub(in crate::run) fn is_left_behind(&self, node: NodeId) -> bool {
+        let purged = |other| self.arena.with_process(other, |process| Some(process.core()?.log().head().index.0)).flatten();
+        // Entries behind its commit index may belong to a leader that has failed.
+        let committed = || self.arena.with_process(node, |process| Some(process.core()?.commit_index().0)).flatten();
+        self.judge.has_gone_back_before_snapshots(node.0)
+            && self.arena.node_ids().filter(|other| *other != node).filter_map(purged).any(|head| head > committed().unwrap_or(0))
+    }
+
+    /// Notes once that a healed cluster has such a node.
+    pub(in crate::run) fn mark_left_behind(&mut self) {
+        let is_new = !self.judge.marks.has_reached(Mark::OlderReleaseLeftBehind);
+        let is_left_behind = self.arena.node_ids().any(|node| self.is_left_behind(node));
+        self.judge.marks.hit_if(is_new && is_left_behind, Mark::OlderReleaseLeftBehind);
     }
 
     /// True if a disk fault may happen.

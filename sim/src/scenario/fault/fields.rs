@@ -31,6 +31,14 @@ pub(crate) trait Fields {
     /// Kinds of messages without duplicates. If there are none, they are drawn.
     fn messages(&mut self, name: &'static str, kinds: &mut Vec<MessageKind>);
 
+    /// An operator's order within this fault.
+    fn order(&mut self, _name: &'static str, order: &mut What)
+    where
+        Self: Sized,
+    {
+        order.visit(self);
+    }
+
     /// Any other rule.
     fn rule(&mut self, holds: bool, found: &'static str, expected: &'static str);
 }
@@ -49,8 +57,13 @@ impl What {
         what
     }
 
-    /// Calls `replace` with each target.
-    pub(crate) fn replace_targets(&mut self, replace: impl FnMut(&mut Target)) {
+    /// Calls `replace` with each target, also with those in lists.
+    pub(crate) fn replace_targets(&mut self, mut replace: impl FnMut(&mut Target)) {
+        self.replace_whole_targets(|who| who.replace_items(&mut replace));
+    }
+
+    /// Calls `replace` with each target. A list is one target.
+    pub(crate) fn replace_whole_targets(&mut self, replace: impl FnMut(&mut Target)) {
         self.visit(&mut Targets(replace));
     }
 }

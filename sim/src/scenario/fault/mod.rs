@@ -7,6 +7,7 @@
 mod cut;
 mod disk;
 mod fields;
+mod general;
 mod message_kind;
 mod target;
 mod when;
@@ -44,7 +45,7 @@ pub enum Family {
 /// Defines the kinds of faults, and one function for each column of the table.
 ///
 /// A new kind also needs its effect (`strike` in `run/faults`) and a row in the guide. If no arena supports the effect yet,
-/// it needs a [`Capability`], too.
+/// it needs a [`Capability`], too. The column `general` makes it a part of the general scenario.
 macro_rules! faults {
     ($(
         $(#[$doc:meta])*
@@ -54,6 +55,7 @@ macro_rules! faults {
                 is_instant: $instant:literal,
                 is_in_atlas: $atlas:literal,
                 asks_for: $capabilities:expr,
+                general: [$($general:literal),* $(,)?],
                 fields($fields:ident): $visit:expr,
             }
         }
@@ -70,6 +72,9 @@ macro_rules! faults {
         impl What {
             /// The names of all kinds, as [`Self::kind`] returns them.
             pub const KINDS: [&'static str; [$($($kind,)+)*].len()] = [$($($kind,)+)*];
+
+            /// The forms that [`Self::Anything`] draws from. `Met` stands for its target.
+            pub(crate) const GENERAL: &'static [&'static str] = &[$($($general,)*)*];
 
             /// The stable name of its kind. Swarms switch off whole kinds, and summaries count by kind.
             #[must_use]
@@ -117,6 +122,7 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [Capability::Kill],
+            general: ["Kill(Met)", "Kill([Met, Any])"],
             fields(v): v.target(None, who),
         }
     }
@@ -128,6 +134,7 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [Capability::PowerLoss],
+            general: ["PowerLoss(Met)", "PowerLoss(Met)", "PowerLoss(All)"],
             fields(v): v.target(None, who),
         }
     }
@@ -139,6 +146,7 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [Capability::Pause],
+            general: ["Pause(Met)"],
             fields(v): v.target(None, who),
         }
     }
@@ -150,6 +158,7 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [Capability::Suspend],
+            general: ["Suspend(Met)"],
             fields(v): v.target(None, who),
         }
     }
@@ -168,6 +177,10 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [Capability::Pause],
+            general: [
+                r#"Slow(who: Met, stops: ("1ms", "60ms"), runs: ("1ms", "20ms"))"#,
+                r#"Slow(who: All, stops: ("1ms", "10ms"), runs: ("1ms", "5ms"))"#,
+            ],
             fields(v): {
                 v.target(Some("who"), who);
                 v.spread("stops", stops, (Nanos(1_000), SAFETY_MAX));
@@ -183,6 +196,13 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [cut.asks_for()],
+            general: [
+                "Cut(Isolate(Met))",
+                "Cut(Split(with: Met, size: (1, 2)))",
+                "Cut(Groups([[1], [2]]))",
+                "Cut(OneWay(from: Met, to: Others))",
+                "Cut(OneWay(from: Others, to: Met))",
+            ],
             fields(v): v.cut(None, cut),
         }
     }
@@ -201,6 +221,7 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [cut.asks_for()],
+            general: [r#"Flap(cut: Isolate(Met), down: ("20ms", "400ms"), up: ("20ms", "400ms"))"#],
             fields(v): {
                 v.cut(Some("cut"), cut);
                 v.spread("down", down, (Nanos::ms(1), SAFETY_MAX));
@@ -241,6 +262,10 @@ faults! {
                 ];
                 asked.into_iter().flatten().collect::<Vec<_>>()
             },
+            general: [
+                r#"Link(from: Others, to: Met, latency: ("10ms", "200ms"))"#,
+                "Link(from: All, to: All, loss_ppm: (0, 300_000), duplicate_ppm: (0, 300_000), reorder_ppm: (0, 300_000))",
+            ],
             fields(v): {
                 v.ends(from, to);
                 if let Some(latency) = latency {
@@ -279,6 +304,10 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [Capability::MessageKinds],
+            general: [
+                r#"Messages(from: Others, to: Met, loss_ppm: (0, 1_000_000), latency: ("1ms", "600ms"))"#,
+                r#"Messages(from: All, to: All, loss_ppm: (0, 500_000), latency: ("1ms", "300ms"))"#,
+            ],
             fields(v): {
                 v.ends(from, to);
                 v.messages("kinds", kinds);
@@ -308,6 +337,10 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [Capability::Bandwidth],
+            general: [
+                "Bandwidth(from: Leader, to: Others, bytes_per_second: (5_000, 100_000))",
+                "Bandwidth(from: Others, to: Met, bytes_per_second: (5_000, 100_000))",
+            ],
             fields(v): {
                 v.ends(from, to);
                 v.value("bytes_per_second", bytes_per_second, (1_000, 1 << 30));
@@ -329,6 +362,7 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [Capability::Garble],
+            general: ["Garble(from: Met, to: Others, ppm: (1_000, 50_000))"],
             fields(v): {
                 v.ends(from, to);
                 v.value("ppm", ppm, (1, MILLION));
@@ -348,6 +382,7 @@ faults! {
             is_instant: true,
             is_in_atlas: false,
             asks_for: [Capability::Reset],
+            general: ["Reset(from: Met, to: Others)"],
             fields(v): v.ends(from, to),
         }
     }
@@ -364,6 +399,7 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [Capability::DiskLatency],
+            general: [r#"SlowFsync(who: Met, fsync: ("5ms", "400ms"))"#],
             fields(v): {
                 v.target(Some("who"), who);
                 v.spread("fsync", fsync, (Nanos(0), LATENCY_MAX));
@@ -378,6 +414,7 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [Capability::DiskStall],
+            general: ["StallDisk(Met)"],
             fields(v): v.target(None, who),
         }
     }
@@ -402,6 +439,11 @@ faults! {
             is_instant: false,
             is_in_atlas: true,
             asks_for: [Capability::DiskErrors],
+            general: [
+                "DiskErrors(who: Met, times: (1, 4))",
+                "DiskErrors(who: Met, on: [Sync], error: NoSpace, times: (1, 3))",
+                "DiskErrors(who: Met, on: [Read], times: (1, 3))",
+            ],
             fields(v): {
                 v.target(Some("who"), who);
                 v.kinds("on", on);
@@ -424,6 +466,7 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [Capability::FullDisk],
+            general: ["FullDisk(who: Met, free: (0, 16_384))"],
             fields(v): {
                 v.target(Some("who"), who);
                 v.value("free", free, (0, 1 << 30));
@@ -438,6 +481,7 @@ faults! {
             is_instant: false,
             is_in_atlas: true,
             asks_for: [Capability::LyingFsync],
+            general: ["LyingFsync(Met)"],
             fields(v): v.target(None, who),
         }
     }
@@ -457,6 +501,7 @@ faults! {
             is_instant: true,
             is_in_atlas: true,
             asks_for: [Capability::BitRot],
+            general: ["BitRot(who: Met, bits: (1, 8))"],
             fields(v): {
                 v.target(Some("who"), who);
                 v.value("bits", bits, (1, 1_000));
@@ -483,6 +528,7 @@ faults! {
             is_instant: true,
             is_in_atlas: true,
             asks_for: [Capability::RotAt],
+            general: ["RotAt(who: Met, bits: (1, 4), segment: (1, 2))", "RotAt(who: Met, bits: 1, entry: (1, 300))"],
             fields(v): {
                 v.target(Some("who"), who);
                 v.value("bits", bits, (1, 1_000));
@@ -513,6 +559,7 @@ faults! {
             is_instant: false,
             is_in_atlas: true,
             asks_for: [Capability::Misdirection],
+            general: ["Misdirect(who: Met, reads: (1, 3))", "Misdirect(who: Met, writes: (1, 2))"],
             fields(v): {
                 v.target(Some("who"), who);
                 let some = reads.high > 0 || writes.high > 0;
@@ -530,6 +577,7 @@ faults! {
             is_instant: false,
             is_in_atlas: true,
             asks_for: [Capability::Wipe],
+            general: ["WipeDisk(Met)"],
             fields(v): v.target(None, who),
         }
     }
@@ -542,6 +590,7 @@ faults! {
             is_instant: false,
             is_in_atlas: true,
             asks_for: [Capability::Renewal],
+            general: ["Renew(Met)"],
             fields(v): v.target(None, who),
         }
     }
@@ -553,6 +602,7 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [Capability::DiskReordering],
+            general: ["ReorderDisk(Met)", "ReorderDisk(All)"],
             fields(v): v.target(None, who),
         }
     }
@@ -569,6 +619,7 @@ faults! {
             is_instant: false,
             is_in_atlas: false,
             asks_for: [Capability::ClockRate],
+            general: ["ClockRate(who: Met, rate_ppm: (800_000, 1_200_000))"],
             fields(v): {
                 v.target(Some("who"), who);
                 v.value("rate_ppm", rate_ppm, RATE_PPM);
@@ -588,6 +639,7 @@ faults! {
             is_instant: true,
             is_in_atlas: false,
             asks_for: [Capability::ClockJump],
+            general: [r#"ClockJump(who: Met, by: ("10ms", "2s"))"#],
             fields(v): {
                 v.target(Some("who"), who);
                 v.value("by", by, (Nanos(1), OFFSET_MAX));
@@ -602,6 +654,7 @@ faults! {
             is_instant: true,
             is_in_atlas: false,
             asks_for: [Capability::HandOver],
+            general: ["HandOver(Met)"],
             fields(v): v.target(None, to),
         }
     }
@@ -613,11 +666,12 @@ faults! {
             is_instant: true,
             is_in_atlas: false,
             asks_for: [Capability::Members],
+            general: ["Members(Met)", "Members(All)"],
             fields(v): v.target(None, who),
         }
     }
 
-    /// An operator gives nodes a certain place, once.
+    /// An operator gives nodes a certain place, once. `All` means all nodes that the other fields do not name.
     Change {
         /// It gets a vote.
         #[serde(default, skip_serializing_if = "Option::is_none", with = "given")]
@@ -634,7 +688,10 @@ faults! {
             is_instant: true,
             is_in_atlas: false,
             asks_for: [Capability::Members],
+            general: ["Change(voter: All)", "Change(voter: All, learner: Met)", "Change(without: Met)"],
             fields(v): {
+                let all = [&*voter, &*learner, &*without].into_iter().filter(|who| **who == Some(Target::All)).count();
+                v.rule(all <= 1, "All in two places", "one place for each node");
                 let changes = voter.is_some() || learner.is_some() || without.is_some();
                 for (name, who) in [("voter", voter), ("learner", learner), ("without", without)] {
                     if let Some(who) = who {
@@ -653,6 +710,7 @@ faults! {
             is_instant: true,
             is_in_atlas: false,
             asks_for: [Capability::Snapshot],
+            general: ["Snapshot(Met)"],
             fields(v): v.target(None, who),
         }
     }
@@ -664,6 +722,39 @@ faults! {
             is_instant: true,
             is_in_atlas: false,
             asks_for: [Capability::Campaign],
+            general: ["Campaign(Met)"],
+            fields(v): v.target(None, who),
+        }
+    }
+
+    /// An operator gives an order to a certain node, once. Without this, each node that leads gets it.
+    Ask {
+        /// The node that gets the order.
+        who: Target,
+        /// The order: `HandOver`, `Members` or `Change`.
+        order: Box<What>,
+    } = ["ask"] in Operator {
+        Self::Ask { who, order } => {
+            kind: "ask",
+            is_instant: true,
+            is_in_atlas: false,
+            asks_for: order.asks_for(),
+            general: ["Ask(who: Met, order: HandOver(Any))", "Ask(who: Met, order: Members(Any))"],
+            fields(v): {
+                v.target(Some("who"), who);
+                v.order("order", order);
+            },
+        }
+    }
+
+    /// A fault of any other kind, drawn for each occurrence. A plan has the drawn fault.
+    Anything(Target) = ["anything"] in Process {
+        Self::Anything(who) => {
+            kind: "anything",
+            is_instant: false,
+            is_in_atlas: false,
+            asks_for: What::general().iter().flat_map(What::asks_for).collect::<Vec<_>>(),
+            general: [],
             fields(v): v.target(None, who),
         }
     }

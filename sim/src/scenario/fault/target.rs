@@ -32,4 +32,22 @@ pub enum Target {
     Same(String),
     /// One node after the other, in the order of their numbers: each occurrence of the fault hits the next one.
     InTurn,
+    /// One node for each of these targets, and no node twice. A scenario file may have the list alone: `[Node(4), Node(5)]`.
+    Each(Vec<Target>),
+}
+
+impl Target {
+    /// Calls `replace` with each target of a list, or else with this one.
+    pub(crate) fn replace_items(&mut self, replace: &mut impl FnMut(&mut Self)) {
+        match self {
+            Self::Each(items) => items.iter_mut().for_each(replace),
+            Self::Not(inner) if matches!(**inner, Self::Each(_)) => inner.replace_items(replace),
+            _ => replace(self),
+        }
+    }
+
+    /// True if it stands for several nodes at once.
+    pub(crate) const fn is_several(&self) -> bool {
+        matches!(self, Self::All | Self::Each(_))
+    }
 }

@@ -6,70 +6,76 @@ use super::Target;
 use crate::scenario::nanos::Nanos;
 use crate::scenario::range::{Range, given};
 
-/// An event that a trigger counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[non_exhaustive]
-pub enum Event {
-    /// The node's log grew by an entry that is not durable yet.
-    Append,
-    /// The node's commit index rose.
-    Commit,
-    /// The node applied an entry.
-    Apply,
-    /// The node became leader.
-    BecomeLeader,
-    /// The node began to ask for pre-votes.
-    BecomePreCandidate,
-    /// The node began to campaign.
-    BecomeCandidate,
-    /// The node became follower.
-    BecomeFollower,
-    /// The node decided on a vote, including a candidate's vote for itself.
-    Vote,
-    /// The node removed the tail of its log.
-    Truncate,
-    /// The node's disk completed a sync.
-    Sync,
-    /// The node has read its disk after a start.
-    Recovered,
-    /// The node adopted a higher term.
-    TermAdopted,
-    /// The node's snapshot is whole and durable.
-    SnapshotTaken,
-    /// The node removed the head of its log.
-    Purge,
-    /// The node replaced its log by its leader's snapshot.
-    LogReplaced,
-    /// The node appended an entry that names other members.
-    MembersChanged,
-    /// The node campaigns because its leader hands over.
-    TookOver,
-    /// The node wrote a damaged entry again.
-    Mended,
+/// Defines the events. The number of a row says how common the event is: [`Event::Anything`] waits up to so many times longer.
+macro_rules! events {
+    ($($(#[$doc:meta])* $name:ident: $common:literal,)+) => {
+        /// An event that a trigger counts.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+        #[non_exhaustive]
+        pub enum Event {
+            $($(#[$doc])* $name,)+
+            /// Any other event, drawn for each occurrence of the fault. A plan has the drawn event.
+            Anything,
+        }
+
+        impl Event {
+            /// Every event that can happen.
+            pub const ALL: [Self; [$($common),+].len()] = [$(Self::$name,)+];
+
+            /// A rough number of its occurrences for each one of a rare event.
+            pub(crate) const fn commonness(self) -> u64 {
+                match self {
+                    $(Self::$name => $common,)+
+                    Self::Anything => 1,
+                }
+            }
+        }
+    };
 }
 
-impl Event {
-    /// Every event.
-    pub const ALL: [Self; 18] = [
-        Self::Append,
-        Self::Commit,
-        Self::Apply,
-        Self::BecomeLeader,
-        Self::BecomePreCandidate,
-        Self::BecomeCandidate,
-        Self::BecomeFollower,
-        Self::Vote,
-        Self::Truncate,
-        Self::Sync,
-        Self::Recovered,
-        Self::TermAdopted,
-        Self::SnapshotTaken,
-        Self::Purge,
-        Self::LogReplaced,
-        Self::MembersChanged,
-        Self::TookOver,
-        Self::Mended,
-    ];
+events! {
+    /// The node's log grew by an entry that is not durable yet.
+    Append: 150,
+    /// The node's commit index rose.
+    Commit: 150,
+    /// The node applied an entry.
+    Apply: 150,
+    /// The node became leader.
+    BecomeLeader: 1,
+    /// The node began to ask for pre-votes.
+    BecomePreCandidate: 1,
+    /// The node began to campaign.
+    BecomeCandidate: 1,
+    /// The node became follower.
+    BecomeFollower: 3,
+    /// The node decided on a vote, including a candidate's vote for itself.
+    Vote: 3,
+    /// The node removed the tail of its log.
+    Truncate: 1,
+    /// The node's disk completed a sync.
+    Sync: 150,
+    /// The node has read its disk after a start.
+    Recovered: 1,
+    /// The node adopted a higher term.
+    TermAdopted: 3,
+    /// The node's snapshot is whole and durable.
+    SnapshotTaken: 6,
+    /// The node removed the head of its log.
+    Purge: 6,
+    /// The node replaced its log by its leader's snapshot.
+    LogReplaced: 1,
+    /// The node appended an entry that names other members.
+    MembersChanged: 4,
+    /// The node campaigns because its leader hands over.
+    TookOver: 1,
+    /// The node wrote a damaged entry again.
+    Mended: 1,
+    /// The node began to write a snapshot of its state machine.
+    SnapshotBegun: 6,
+    /// The node sent a part of a snapshot to a follower.
+    SnapshotPartSent: 6,
+    /// A part of a leader's snapshot reached the node.
+    SnapshotPartReceived: 6,
 }
 
 /// The trigger of a fault.

@@ -1,0 +1,52 @@
+//! The faults that [`What::Anything`] stands for. They come from the column `general` of the table.
+//!
+//! Not here: the draw among them ([`crate::plan::draw`]).
+
+use std::sync::LazyLock;
+
+use super::{Target, What};
+use crate::scenario::check::Cluster;
+use crate::scenario::lists;
+use crate::scenario::path::{Path, Problems};
+
+impl What {
+    /// The general forms of all kinds of faults, with [`Target::Met`] as their target.
+    pub(crate) fn general() -> &'static [Self] {
+        static FORMS: LazyLock<Vec<What>> = LazyLock::new(|| {
+            What::GENERAL.iter().map(|form| lists::parse("the table", form).expect("the table has valid faults")).collect()
+        });
+        &FORMS
+    }
+
+    /// The general forms with this target, as far as they fit a cluster of this size.
+    pub(crate) fn general_for(who: &Target, nodes: u64) -> Vec<Self> {
+        let aimed = |form: &Self| {
+            let mut what = form.clone();
+            what.replace_targets(|target| {
+                if *target == Target::Met {
+                    target.clone_from(who);
+                }
+            });
+            what
+        };
+        let fits = |what: &Self| {
+            let mut problems = Problems::default();
+            Cluster { nodes, drawn: false, met: true }.what(&mut problems, &Path::new(), what);
+            problems.0.is_empty()
+        };
+        Self::general().iter().map(aimed).filter(fits).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_kind_has_a_general_form_that_fits_three_nodes() {
+        let forms = What::general_for(&Target::Any, 3);
+        let missing: Vec<_> = What::KINDS.into_iter().filter(|kind| forms.iter().all(|form| form.kind() != *kind)).collect();
+        assert_eq!((forms.len(), missing), (What::GENERAL.len(), vec!["anything"]));
+        assert!(What::general_for(&Target::Any, 1).iter().all(|form| !matches!(form, What::Cut(_))));
+    }
+}
