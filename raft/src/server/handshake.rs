@@ -68,7 +68,10 @@ where
     let mut bytes = BytesMut::new();
     match to {
         None => codec::encode_welcome(&Hello { to: CLIENT, ..*ours }, &mut bytes),
-        Some(to) => codec::encode_hello_knowing(shared.limits.kinds, &Hello { to, ..*ours }, &mut bytes),
+        Some(to) => {
+            let are_members = shared.look(|node| [shared.me, to].into_iter().all(|id| node.members().contains(id)));
+            codec::encode_hello_knowing(shared.limits.kinds, are_members, &Hello { to, ..*ours }, &mut bytes);
+        }
     }
     add(&shared.counters.frames_sent, 1);
     add(&shared.counters.bytes_sent, bytes.len() as u64);

@@ -65,7 +65,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
         let deadline = shared.env.now().plus_ns(shared.limits.handshake_ns);
         let handshake = async {
             let mut identified = handshake::accepted(stream, shared).await?;
-            let is_right = self.is_right(&identified.hello);
+            let is_right = self.is_right(&identified.hello, identified.receiver.abilities().are_members);
             add(&shared.counters.strangers_refused, u64::from(!is_right));
             // A client that meant another member is told which member this is, so that its settings can be corrected.
             if is_right || identified.hello.from.is_none() {
@@ -85,9 +85,9 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
     }
 
     /// Returns whether the sender means this cluster and node, and is a member or a client.
-    fn is_right(&self, hello: &Hello) -> bool {
+    fn is_right(&self, hello: &Hello, are_members: bool) -> bool {
         let is_meant = hello.cluster == self.roster.hello.cluster && hello.to == self.shared.me;
-        is_meant && hello.from.is_none_or(|peer| self.roster.admit(peer.node))
+        is_meant && hello.from.is_none_or(|peer| self.roster.admit(peer.node, are_members))
     }
 
     async fn pass_on(&self, identified: Identified<E>) {

@@ -4,6 +4,9 @@
 //!
 //! A member that has missed a change does not know the new members, and one of them may lead. So a server without a leader also lets
 //! nodes of its cluster in that it does not know. It learns their addresses from the log that they bring.
+//!
+//! Any server lets an unknown node in that takes both for members. One of the two is about to found a second cluster, or has done so,
+//! and their greetings show that.
 //! Not here: the connection to a peer ([`super::peer`]), the order of its addresses ([`super::addresses`]).
 
 use std::collections::BTreeMap;
@@ -11,6 +14,7 @@ use std::sync::{Arc, Mutex};
 
 use super::addresses::Addresses;
 use super::breaker::Breaker;
+use super::codec::KINDS_WITH_GREETINGS;
 use super::diagnosis::Diagnosis;
 use super::env::Env;
 use super::lanes::Lanes;
@@ -60,10 +64,11 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
         })
     }
 
-    /// Returns whether a node that has dialled is a peer. It may become one now.
-    pub(super) fn admit(&self, id: NodeId) -> bool {
+    /// Returns whether a node that has dialled is a peer. It may become one now. `are_members` is what it says of both.
+    pub(super) fn admit(&self, id: NodeId, are_members: bool) -> bool {
         let has_room = || lock(&self.peers).values().filter(|slot| slot.addresses().named().is_none()).count() < UNKNOWN_MAX;
-        if self.slot(id).is_none() && self.shared.leaderless_since().is_some() && has_room() {
+        let must_greet = are_members && self.shared.limits.kinds >= KINDS_WITH_GREETINGS;
+        if self.slot(id).is_none() && (must_greet || self.shared.leaderless_since().is_some()) && has_room() {
             self.meet(id);
         }
         self.slot(id).is_some()

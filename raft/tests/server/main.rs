@@ -44,6 +44,8 @@ mod quiet;
 
 mod cluster;
 
+mod identity;
+
 mod members;
 
 mod dial;

@@ -68,6 +68,12 @@ impl<S: StateMachine> Node<S> {
         self.running().map_or(&[], |running| running.digests.differing())
     }
 
+    /// The present members, or the first ones while the node starts.
+    #[cfg(feature = "server")]
+    pub(crate) fn members(&self) -> &crate::membership::Configuration {
+        self.core().map_or(&self.config.raft.membership, core::Core::membership)
+    }
+
     /// Notes whether a member's release greets, and greets it if so. A driver may call this for each new connection, which saves
     /// the member a round trip before it is heard.
     pub fn meet_greetings(&mut self, now: LocalTime, member: NodeId, greets: bool, out: &mut Effects<Self>) {

@@ -38,6 +38,9 @@ pub(in crate::server) struct HelloMirror {
     /// The kinds of messages that the sender knows ([`super::KINDS`]). The first release does not tell.
     #[prost(uint64, optional, tag = "6")]
     pub(in crate::server) kinds: Option<u64>,
+    /// Set by a node that takes both sides for members of its cluster.
+    #[prost(bool, optional, tag = "7")]
+    pub(in crate::server) are_members: Option<bool>,
 }
 
 /// The abilities of the sender of a handshake.
@@ -47,19 +50,24 @@ pub(in crate::server) struct Abilities {
     pub(in crate::server) answers_pings: bool,
     /// The highest kind of message that it knows.
     pub(in crate::server) kinds: u64,
+    /// True if it takes both sides for members, and greets. The receiver may know better, and must be able to say so.
+    pub(in crate::server) are_members: bool,
 }
 
 impl Default for Abilities {
     fn default() -> Self {
-        Self { answers_pings: false, kinds: KINDS_AT_FIRST }
+        Self { answers_pings: false, kinds: KINDS_AT_FIRST, are_members: false }
     }
 }
 
 /// Decodes a handshake, and what its sender is able to do.
 pub(in crate::server) fn decode_hello(payload: impl Payload) -> Result<(Hello, Abilities), WireError> {
     let mirror = HelloMirror::decode(payload)?;
-    let abilities =
-        Abilities { answers_pings: mirror.answers_pings == Some(true), kinds: mirror.kinds.unwrap_or(KINDS_AT_FIRST) };
+    let abilities = Abilities {
+        answers_pings: mirror.answers_pings == Some(true),
+        kinds: mirror.kinds.unwrap_or(KINDS_AT_FIRST),
+        are_members: mirror.are_members == Some(true),
+    };
     Ok((mirror.try_into()?, abilities))
 }
 
@@ -72,6 +80,7 @@ impl From<&Hello> for HelloMirror {
             boot: Some(hello.boot.0.into()),
             answers_pings: None,
             kinds: None,
+            are_members: None,
         }
     }
 }
