@@ -16,7 +16,7 @@ pub struct Config {
     /// The node's identity and incarnation. The latter is 0, unless a present or former member starts with an empty folder.
     /// Then the change that [renews](crate::membership::Change::renewed) or adds it gives it another one.
     pub me: Peer,
-    /// The members that the cluster starts with.
+    /// The members that the cluster starts with. A folder keeps them from its first entry on, and ignores later edits.
     pub membership: Configuration,
     /// Timings.
     pub timing: Timing,

@@ -125,10 +125,7 @@ impl Change {
 
     /// Lets a member that has lost its disk begin a new incarnation. It loses its vote until it has the log again.
     ///
-    /// Stop the member first, and keep it from starting with its old folder. It would regain its vote with that folder, and lose
-    /// acknowledged entries when the folder is emptied.
-    ///
-    /// Then start it with an empty folder, and with its [incarnation](Configuration::incarnation) in
+    /// Its old folder is refused from then on, and halts if it still runs. Start it with an empty folder, and with its [incarnation](Configuration::incarnation) in
     /// [`Config::me`](crate::config::Config::me). So it never acts as what it was before.
     #[must_use]
     pub fn renewed(mut self, node: NodeId) -> Self {
