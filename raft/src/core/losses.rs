@@ -26,6 +26,10 @@ pub(super) struct Losses {
 impl Core {
     /// Returns whether a log that ends in `last` may lead, for all that this node knows beside its own log.
     pub(super) fn is_fit_to_lead(&self, last: LogId) -> bool {
+        #[cfg(feature = "mutants")]
+        if self.config.bug == Some(crate::mutants::Mutant::I06) {
+            return true;
+        }
         last >= self.losses.floor && !(self.losses.may_not_found && last.index == LogIndex(0))
     }
 
@@ -73,7 +77,9 @@ impl Core {
         if !matches!(self.role, Role::Follower(_)) {
             self.become_follower(now, None, out);
         }
+        let probes_disks = self.members.probes_disks;
         self.members = Members::of(&self.log, first);
+        self.members.probes_disks = probes_disks;
         self.config.membership = first.clone();
     }
 
@@ -90,6 +96,10 @@ impl Core {
     /// Returns whether this node may vote as the incarnation that is asked. A voter has the entry that began its incarnation,
     /// because it had to catch up before it got its vote. A folder without that entry is an earlier one.
     pub(super) fn may_vote_as(&self, asked: Incarnation) -> bool {
+        #[cfg(feature = "mutants")]
+        if self.config.bug == Some(crate::mutants::Mutant::I03) {
+            return true;
+        }
         asked <= self.own_incarnation() || self.log.has_lost_members()
     }
 

@@ -340,7 +340,11 @@ impl Core {
             return;
         }
         // Its disk has lost them, or the earlier process of a renewed member has answered for the empty folder.
-        if prev <= progress.matched {
+        let has_lost = prev <= progress.matched;
+        #[cfg(feature = "mutants")]
+        let has_lost = has_lost
+            && (self.config.bug != Some(crate::mutants::Mutant::L24) || !self.members.current.is_voter(answer.from.node));
+        if has_lost {
             let acknowledged = progress.forget_matched();
             out.push(Effect::Observe(Observation::FollowerLostEntries { follower: answer.from.node, acknowledged }));
         }
@@ -393,6 +397,12 @@ impl Core {
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+        #[cfg(feature = "mutants")]
+        if self.config.bug == Some(crate::mutants::Mutant::L25)
+            && let Some(progress) = leader.progress_mut(answer.from.node).filter(|progress| progress.session == answer.session)
+        {
+            progress.heartbeat_answered(answer.round, tail);
+        }
         let round = leader.round;
         // Half an interval, because the answers to two heartbeats may arrive closer together than those have left.
         let interval_ns = self.config.timing.heartbeat_interval_ns / 2;

@@ -376,6 +376,8 @@ impl Identity {
         let (node, tag) = (from.node, greeting.history.present().tag);
         let me = Peer { node: context.config.me.node, incarnation: context.core.own_incarnation() };
         let relation = founding::compare((me, &self.record.founding), (from, &greeting.founding));
+        #[cfg(feature = "mutants")]
+        let relation = if context.config.bug == Some(crate::mutants::Mutant::I04) { Relation::Same } else { relation };
         let members = context.core.membership();
         let present = members.contains(node).then(|| members.incarnation(node));
         let committed = context.core.members_at(context.core.commit_index()).incarnation(node);
@@ -386,6 +388,8 @@ impl Identity {
                 verdict::judge((node, from.incarnation), greeting, self.record.known(node), Standing { present, committed })
             }
         };
+        #[cfg(feature = "mutants")]
+        let verdict = verdict.overlooked_by(context.config.bug);
         if let Verdict::Refused(objection) = verdict {
             let contact = self.contact(node);
             let is_earlier = |heard: &Greeting| heard.history.starts.iter().rev().skip(1).any(|start| start.tag == tag);
@@ -458,6 +462,8 @@ impl Identity {
                 has_rival |= is_rival;
             }
         }
+        #[cfg(feature = "mutants")]
+        let has_rival = has_rival && context.config.bug != Some(crate::mutants::Mutant::I04);
         context.core.forbid_founding(has_rival);
     }
 }

@@ -30,6 +30,20 @@ pub(super) enum Verdict {
     Refused(Objection),
 }
 
+#[cfg(feature = "mutants")]
+impl Verdict {
+    /// The verdict of a node with a mutant.
+    pub const fn overlooked_by(self, bug: Option<crate::mutants::Mutant>) -> Self {
+        use crate::mutants::Mutant::{I01, I02, I03};
+        match (bug, self) {
+            (Some(I01), Self::Refused(Objection::OtherFolder))
+            | (Some(I02), Self::Refused(Objection::OlderCopy))
+            | (Some(I03), Self::Refused(Objection::Renewed | Objection::OtherFolder) | Self::MayLead) => Self::Counts,
+            _ => self,
+        }
+    }
+}
+
 /// Judges the greeting of a node that claims an incarnation. Returns what must be remembered of it, too.
 pub(super) fn judge(
     (node, claimed): (NodeId, Incarnation),

@@ -289,7 +289,7 @@ impl Judge {
         self.disks.replaced(node);
         self.checker.begin_anew(node);
         self.reads.begin_anew(node);
-        self.tails.restarted(node);
+        self.tails.begin_anew(node);
         if let Some(shadow) = self.shadows.get_mut(position(node)) {
             *shadow = ShadowLog::new(node);
         }

@@ -8,8 +8,8 @@ use squall_raft::message::{Body, Message};
 
 use super::{broken, position};
 
-/// For each node: the highest term of a leader that it has heard, and the highest index that this leader has named to its
-/// present boot.
+/// For each node: the highest term of a leader that it has heard, and the highest index that this leader has named to it.
+/// A restart changes nothing, because a log that ends in an entry of the leader's term is equal to the leader's.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tails(Vec<(u64, u64)>);
 
@@ -28,8 +28,8 @@ impl Tails {
         self.0[at] = self.0[at].max((message.envelope.term.0, end.0));
     }
 
-    /// Notes that a node has restarted, and has forgotten what it has compared.
-    pub fn restarted(&mut self, node: u64) {
+    /// Notes that a node has another disk, which has compared nothing.
+    pub fn begin_anew(&mut self, node: u64) {
         self.0.get_mut(position(node)).into_iter().for_each(|heard| *heard = (0, 0));
     }
 
@@ -69,7 +69,7 @@ mod tests {
         assert_eq!(tails.sent(2, &answer(5), || 0), None);
         assert_eq!(tails.sent(2, &answer(6), || 6), None);
         assert!(tails.sent(2, &answer(6), || 5).is_some());
-        tails.restarted(2);
+        tails.begin_anew(2);
         tails.took(2, &of(4, Body::Heartbeat { commit: LogIndex(2) }));
         assert!(tails.sent(2, &answer(5), || 0).is_some());
         assert_eq!(tails.sent(2, &of(4, Body::Appended { matched: LogIndex(5) }), || 0), None);
