@@ -77,7 +77,8 @@ pub enum StoreError {
     #[error(
         "found no log, expected that of node {} (incarnation {}) of cluster {cluster}: \
          is this the right folder, and is its volume mounted? If the log is lost, the member must not vote as before: \
-         send `Change::renewed` to the leader, and start the member in its new incarnation",
+         send `Change::renewed` to the leader, and start the member in its new incarnation. \
+         A member that has never run needs the settings of a first start, which the manual describes",
         me.node, me.incarnation
     )]
     NoLog {

@@ -1,13 +1,18 @@
-//! Decides whether two nodes with the same cluster id belong to the same cluster. Pure functions.
+//! Decides whether two nodes with the same cluster id belong to the same cluster.
 //!
 //! A cluster is founded by its first members, and each folder keeps that list. Two lists may each have a quorum, so nodes with
 //! different lists must never exchange entries. A node without entries has nothing to lose, and takes the founding of a cluster
 //! that it meets.
 
-use crate::core::quorum;
+use super::Context;
+use super::meetings::{Contact, Identity};
+use crate::applier::StateMachine;
+use crate::core::role::Role;
+use crate::core::{Core, quorum};
 use crate::greeting::Founding;
 use crate::membership::Configuration;
-use crate::types::{Incarnation, NodeId, Peer};
+use crate::observation::Observation;
+use crate::types::{Incarnation, LogIndex, NodeId, Peer};
 
 /// The relation of this node to another one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +57,7 @@ fn is_original(node: NodeId, members: &Configuration) -> bool {
 }
 
 /// Returns whether another node shows that a second cluster would arise if the members that this node proposes founded one.
-pub(super) fn is_rival(proposed: &Configuration, other: NodeId, theirs: &Founding) -> bool {
+fn is_rival(proposed: &Configuration, other: NodeId, theirs: &Founding) -> bool {
     match theirs {
         Founding::Unknown(members) => members.voters() != proposed.voters(),
         // Its list could elect a leader without any node that may agree with this one.
@@ -62,5 +67,75 @@ pub(super) fn is_rival(proposed: &Configuration, other: NodeId, theirs: &Foundin
             first != proposed && proposed.contains(other) && quorum::elects(first, &theirs)
         }
         Founding::Founded(_) => false,
+    }
+}
+
+impl Identity {
+    /// Fixes the founding of a node that has got its first entries. Returns whether it has changed.
+    pub(super) fn settle_founding(&mut self, core: &Core) -> bool {
+        match &mut self.record.founding {
+            Founding::Proposed(first) if core.log().last().index > LogIndex(0) => {
+                // A leader that is heard with a proposal has the same one. A leader of an older release does not tell.
+                let agrees = |contact: &Contact| {
+                    let theirs = contact.heard.as_ref().map(|(greeting, ..)| &greeting.founding);
+                    Some(contact.node) == core.leader() && matches!(theirs, Some(Founding::Proposed(_)))
+                };
+                let is_known = matches!(core.role(), Role::Leader(_)) || self.contacts.iter().any(agrees);
+                let members = if is_known { first.clone() } else { core.membership().clone() };
+                self.record.founding = if is_known { Founding::Founded(members) } else { Founding::Unknown(members) };
+                self.files.is_behind = true;
+                true
+            }
+            Founding::Unknown(members) if members != core.membership() => {
+                *members = core.membership().clone();
+                true
+            }
+            Founding::Proposed(_) | Founding::Founded(_) | Founding::Unknown(_) => false,
+        }
+    }
+
+    /// Takes the founding of a cluster that another node belongs to.
+    pub(super) fn learn_founding<S: StateMachine>(&mut self, from: NodeId, first: &Configuration, context: &mut Context<'_, S>) {
+        let before = std::mem::replace(&mut self.record.founding, Founding::Founded(first.clone()));
+        (self.files.is_behind, self.judged_by) = (true, None);
+        self.contacts.iter_mut().for_each(|contact| contact.has_answered = false);
+        if matches!(before, Founding::Proposed(proposed) if proposed != *first) {
+            // A node that joins acts by the members of its settings, which give it no vote.
+            if self.record.first.contains(context.config.me.node) {
+                self.record.first = first.clone();
+                context.core.replace_first_members(context.now, first, &mut context.sink);
+                context.sink.out.observe(Observation::FoundingTakenOver { from });
+            }
+            self.awaits_disk = true;
+            self.contacts
+                .iter()
+                .map(|contact| contact.node)
+                .collect::<Vec<_>>()
+                .into_iter()
+                .for_each(|node| self.admit(node, None, context));
+            self.save(context);
+        }
+    }
+
+    /// Keeps this node from founding a cluster beside another one, and reports nodes that propose other first members.
+    pub(super) fn guard_founding<S: StateMachine>(&mut self, context: &mut Context<'_, S>) {
+        let mut has_rival = false;
+        if let Founding::Proposed(proposed) = &self.record.founding
+            && proposed.contains(context.config.me.node)
+        {
+            for contact in &mut self.contacts {
+                let Some((greeting, ..)) = &contact.heard else { continue };
+                let is_rival = is_rival(proposed, contact.node, &greeting.founding);
+                let differs = matches!(&greeting.founding, Founding::Proposed(theirs) if theirs != proposed);
+                let tag = greeting.history.present().tag;
+                if (is_rival || differs) && contact.reported.replace(tag) != Some(tag) {
+                    context.sink.out.observe(Observation::OtherFirstMembers { member: contact.node });
+                }
+                has_rival |= is_rival;
+            }
+        }
+        #[cfg(feature = "mutants")]
+        let has_rival = has_rival && context.config.bug != Some(crate::mutants::Mutant::I04);
+        context.core.forbid_founding(has_rival);
     }
 }

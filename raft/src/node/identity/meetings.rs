@@ -18,9 +18,7 @@ use super::record::{Record, is_tag};
 use super::verdict::{self, Standing, Verdict};
 use crate::applier::StateMachine;
 use crate::core::Core;
-use crate::core::role::Role;
 use crate::greeting::{Founding, Greeting, Objection, Opinion, Position, Purpose};
-use crate::membership::Configuration;
 use crate::message::{Body, Claim, Envelope, Message};
 use crate::observation::{Observation, Refusal};
 use crate::process::Effect;
@@ -30,9 +28,6 @@ use crate::types::{BootNumber, Incarnation, LocalTime, LogId, LogIndex, NodeId, 
 /// A node that has never had a greeting asks a member so often. Then it concludes that its transport carries none.
 const ASKED_IN_VAIN: u32 = 8;
 
-/// A leader repeats a lost renewal after so many longest election timeouts. An operator may have started the member first.
-const RENEWAL_PATIENCE: u64 = 10;
-
 /// The identity of a running node, and its knowledge of the others.
 #[derive(Clone, Debug)]
 pub(in crate::node) struct Identity {
@@ -40,31 +35,31 @@ pub(in crate::node) struct Identity {
     pub(super) files: Files,
     /// The members whose messages all count, with their tags.
     counting: Vec<(NodeId, BootNumber)>,
-    contacts: Vec<Contact>,
+    pub(super) contacts: Vec<Contact>,
     /// The time of the next news.
     due: LocalTime,
     /// The index of the members by which the greetings were judged, and the term then. `None` asks for another look.
-    judged_by: Option<(LogIndex, Term)>,
+    pub(super) judged_by: Option<(LogIndex, Term)>,
     /// The incarnation that this node has claimed last.
     claimed: Incarnation,
     /// True until it is reported that the settings name other first members than the folder.
     is_edited: bool,
     /// True until a founding that was taken over is durable. Entries of that cluster must not reach the disk before it.
-    awaits_disk: bool,
+    pub(super) awaits_disk: bool,
 }
 
 /// Another node, as far as this boot has met it.
 #[derive(Clone, Debug, Default)]
-struct Contact {
-    node: NodeId,
+pub(super) struct Contact {
+    pub(super) node: NodeId,
     /// Its last greeting that was not refused, the incarnation that it claimed, and the time of its first such claim.
-    heard: Option<(Box<Greeting>, Incarnation, LocalTime)>,
+    pub(super) heard: Option<(Box<Greeting>, Incarnation, LocalTime)>,
     /// The start that is heard.
     admitted: Option<BootNumber>,
     /// The last start that was reported as refused or as waiting.
-    reported: Option<BootNumber>,
+    pub(super) reported: Option<BootNumber>,
     /// True if it has answered since this node's claims changed last.
-    has_answered: bool,
+    pub(super) has_answered: bool,
     /// The news that it was told last.
     told: (Position, Option<(LogIndex, u64)>),
     /// The time of the last question to it, and the number of its messages that have led to one.
@@ -110,7 +105,7 @@ impl Identity {
         works
     }
 
-    fn save<S: StateMachine>(&mut self, context: &mut Context<'_, S>) {
+    pub(super) fn save<S: StateMachine>(&mut self, context: &mut Context<'_, S>) {
         self.files.save(context.now, &mut self.record, context.sink.store, context.sink.out);
     }
 
@@ -153,41 +148,6 @@ impl Identity {
         self.lost_renewal(context)
     }
 
-    /// Fixes the founding of a node that has got its first entries. Returns whether it has changed.
-    fn settle_founding(&mut self, core: &Core) -> bool {
-        match &mut self.record.founding {
-            Founding::Proposed(first) if core.log().last().index > LogIndex(0) => {
-                // A leader that is heard with a proposal has the same one. A leader of an older release does not tell.
-                let agrees = |contact: &Contact| {
-                    let theirs = contact.heard.as_ref().map(|(greeting, ..)| &greeting.founding);
-                    Some(contact.node) == core.leader() && matches!(theirs, Some(Founding::Proposed(_)))
-                };
-                let is_known = matches!(core.role(), Role::Leader(_)) || self.contacts.iter().any(agrees);
-                let members = if is_known { first.clone() } else { core.membership().clone() };
-                self.record.founding = if is_known { Founding::Founded(members) } else { Founding::Unknown(members) };
-                self.files.is_behind = true;
-                true
-            }
-            Founding::Unknown(members) if members != core.membership() => {
-                *members = core.membership().clone();
-                true
-            }
-            Founding::Proposed(_) | Founding::Founded(_) | Founding::Unknown(_) => false,
-        }
-    }
-
-    /// Marks the folders of members that the log renews. The mark outlives the entry, unless the entry is taken back.
-    fn note_renewals(&mut self, core: &Core) {
-        let first_is_true = matches!(&self.record.founding, Founding::Founded(first) if *first == self.record.first);
-        for known in &mut self.record.known {
-            let members = core.membership();
-            let is_taken_back = members.contains(known.node) && members.incarnation(known.node) <= known.incarnation;
-            let is_renewed =
-                !is_taken_back && (known.is_renewed || core.has_renewed(known.node, known.incarnation, first_is_true));
-            self.files.is_behind |= std::mem::replace(&mut known.is_renewed, is_renewed) != is_renewed;
-        }
-    }
-
     fn send_news<S: StateMachine>(&mut self, context: &mut Context<'_, S>) {
         let news = (position(context), context.digests.last());
         let (me, members) = (context.config.me.node, context.core.membership().members());
@@ -205,29 +165,6 @@ impl Identity {
                 self.greet(member, Purpose::Tells, None, context);
             }
         }
-    }
-
-    /// Finds a member that runs in a new incarnation, which the log does not have. The entry of its renewal was lost with a leader.
-    fn lost_renewal<S: StateMachine>(&mut self, context: &mut Context<'_, S>) -> Option<NodeId> {
-        let (now, members) = (context.now, context.core.membership());
-        let Role::Leader(leader) = context.core.role() else { return None };
-        let patience_ns = context.config.timing.election_timeout_max_ns.saturating_mul(RENEWAL_PATIENCE);
-        let waits = |contact: &&mut Contact| {
-            let is_silent =
-                leader.progress(contact.node).is_some_and(|progress| !progress.heard_at.is_within_ns(patience_ns, now));
-            contact.heard.as_ref().is_some_and(|(_, claimed, since)| {
-                is_silent && *claimed > members.incarnation(contact.node) && !since.is_within_ns(patience_ns, now)
-            })
-        };
-        let contact = self.contacts.iter_mut().find(waits)?;
-        let (greeting, incarnation, _) = contact.heard.as_ref()?;
-        let tag = greeting.history.present().tag;
-        if contact.reported.replace(tag) != Some(tag) {
-            context.sink.out.observe(Observation::RenewalMissing { member: contact.node, incarnation: *incarnation });
-        }
-        // A higher number cannot stem from one lost renewal. It may be a mistake in the settings.
-        let is_next = incarnation.0 <= members.latest_incarnation().0.saturating_add(1);
-        (is_next && leader.plan.is_none() && members.contains(contact.node)).then_some(contact.node)
     }
 
     /// Asks a member for its greeting.
@@ -413,58 +350,18 @@ impl Identity {
     }
 
     /// Hears a start of a node from now on, or none. The flag says whether its votes and acknowledgements count.
-    fn admit<S: StateMachine>(&mut self, node: NodeId, start: Option<(BootNumber, bool)>, context: &mut Context<'_, S>) {
+    pub(super) fn admit<S: StateMachine>(
+        &mut self,
+        node: NodeId,
+        start: Option<(BootNumber, bool)>,
+        context: &mut Context<'_, S>,
+    ) {
         self.counting.retain(|(known, _)| *known != node);
         self.counting.extend(start.filter(|(_, counts)| *counts).map(|(tag, _)| (node, tag)));
         let tag = start.map(|(tag, _)| tag);
         if std::mem::replace(&mut self.contact(node).admitted, tag) != tag {
             context.sink.out.observe(Observation::Admitted { member: node, start: tag });
         }
-    }
-
-    /// Takes the founding of a cluster that another node belongs to.
-    fn learn_founding<S: StateMachine>(&mut self, from: NodeId, first: &Configuration, context: &mut Context<'_, S>) {
-        let before = std::mem::replace(&mut self.record.founding, Founding::Founded(first.clone()));
-        (self.files.is_behind, self.judged_by) = (true, None);
-        self.contacts.iter_mut().for_each(|contact| contact.has_answered = false);
-        if matches!(before, Founding::Proposed(proposed) if proposed != *first) {
-            // A node that joins acts by the members of its settings, which give it no vote.
-            if self.record.first.contains(context.config.me.node) {
-                self.record.first = first.clone();
-                context.core.replace_first_members(context.now, first, &mut context.sink);
-                context.sink.out.observe(Observation::FoundingTakenOver { from });
-            }
-            self.awaits_disk = true;
-            self.contacts
-                .iter()
-                .map(|contact| contact.node)
-                .collect::<Vec<_>>()
-                .into_iter()
-                .for_each(|node| self.admit(node, None, context));
-            self.save(context);
-        }
-    }
-
-    /// Keeps this node from founding a cluster beside another one, and reports nodes that propose other first members.
-    fn guard_founding<S: StateMachine>(&mut self, context: &mut Context<'_, S>) {
-        let mut has_rival = false;
-        if let Founding::Proposed(proposed) = &self.record.founding
-            && proposed.contains(context.config.me.node)
-        {
-            for contact in &mut self.contacts {
-                let Some((greeting, ..)) = &contact.heard else { continue };
-                let is_rival = founding::is_rival(proposed, contact.node, &greeting.founding);
-                let differs = matches!(&greeting.founding, Founding::Proposed(theirs) if theirs != proposed);
-                let tag = greeting.history.present().tag;
-                if (is_rival || differs) && contact.reported.replace(tag) != Some(tag) {
-                    context.sink.out.observe(Observation::OtherFirstMembers { member: contact.node });
-                }
-                has_rival |= is_rival;
-            }
-        }
-        #[cfg(feature = "mutants")]
-        let has_rival = has_rival && context.config.bug != Some(crate::mutants::Mutant::I04);
-        context.core.forbid_founding(has_rival);
     }
 }
 

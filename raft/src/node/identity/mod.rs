@@ -13,14 +13,15 @@
 //! Nobody can notice a copy if all the members that it meets have heard nothing of the real folder since the copy was made.
 //! Members of older releases do not greet and bear no tag, so they are heard as before.
 //!
-//! This file starts and halts the node. `meetings` exchanges the greetings, `verdict` and `founding` judge them, `digests` compares
-//! the state machines, and `record` and `files` keep the memory.
+//! This file starts and halts the node. `meetings` exchanges the greetings, `verdict`, `founding` and `renewal` judge them,
+//! `digests` compares the state machines, and `record` and `files` keep the memory.
 
 mod digests;
 mod files;
 mod founding;
 mod meetings;
 mod record;
+mod renewal;
 mod verdict;
 
 use std::mem::replace;
@@ -50,9 +51,9 @@ const fn reason(objection: Objection) -> &'static str {
              in its new incarnation"
         }
         Objection::OlderCopy => {
-            "another member has seen this member further on, so this folder is a backup or a clone, and would forget votes \
-             and entries; keep the newest folder running, or if that is lost, send `Change::renewed` and start the member with \
-             an empty folder in its new incarnation"
+            "another member has seen this member further on, so this folder is a backup or a clone, or its drive has lost \
+             writes, and it would forget votes and entries; keep the newest folder running, or if that is lost, send `Change::renewed` \
+             and start the member with an empty folder in its new incarnation"
         }
         Objection::Renewed | Objection::OtherFounding => {
             "this member was renewed, and this is its folder from before; start it with an empty folder in its new incarnation"
