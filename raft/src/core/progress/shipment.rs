@@ -98,6 +98,9 @@ impl Shipment {
 /// The first value of [`Shipment::patience`], and the last.
 const PATIENCE: (u32, u32) = (4, 1_024);
 
+/// The most patience that a slow part teaches. It may have been slow because of a fault that is over, and the next loss must be noticed.
+const LEARNED_PATIENCE_MAX: u32 = 128;
+
 /// A repair ends after so many losses without an advance, because the follower gets no entries meanwhile. It then asks again.
 /// [`Shipment::patience`] reaches its last value before.
 const REPAIR_LOSSES_MAX: u32 = 10;
@@ -224,7 +227,7 @@ impl Progress {
         }
         shipment.patience = PATIENCE.0;
         if offset > shipment.furthest {
-            shipment.patience = shipment.waited.saturating_mul(2).clamp(PATIENCE.0, PATIENCE.1);
+            shipment.patience = shipment.waited.saturating_mul(2).clamp(PATIENCE.0, LEARNED_PATIENCE_MAX);
             (shipment.furthest, shipment.losses, shipment.restarts, shipment.waited) = (offset, 0, 0, 0);
         }
         true
