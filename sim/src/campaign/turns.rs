@@ -41,7 +41,7 @@ impl Turns {
             .into_iter()
             .filter(|source| takes(&source.name))
             .filter_map(|source| Some(Named { scenario: source.scenario().ok()?, name: source.name }))
-            .filter(|named| matches!(named.scenario.expect, Expect::Pass | Expect::Progresses))
+            .filter(|named| matches!(named.scenario.expect, Expect::Pass | Expect::Progresses | Expect::ServesWithin(_)))
             .partition(|named| named.scenario.swarm);
         let general = swarms.iter().position(|named| named.name == GENERAL).map(|at| swarms.remove(at));
         Self { base_seed, general, swarms, others }

@@ -138,7 +138,7 @@ pub fn against(expect: &Expect, did: Did<'_>) -> Option<Failure> {
         return None;
     }
     let (found, verdict) = match (did, expect) {
-        (Did::Violated(found), Expect::Pass | Expect::Progresses) => {
+        (Did::Violated(found), Expect::Pass | Expect::Progresses | Expect::ServesWithin(_)) => {
             let (property, message) = (found.property, found.message.clone());
             return Some(Failure { verdict: Verdict::of(property), property, message, evidence: evidence(did) });
         }
@@ -163,7 +163,7 @@ pub fn excluded(never: &[Mark], reached: &BTreeMap<Mark, u64>) -> Option<Failure
 /// True if a run has this expected end.
 fn agrees(end: &Expect, did: Did<'_>) -> bool {
     match (end, did) {
-        (Expect::Pass, Did::Nothing | Did::Unavailable)
+        (Expect::Pass | Expect::ServesWithin(_), Did::Nothing | Did::Unavailable)
         | (Expect::Progresses, Did::Nothing)
         | (Expect::Unavailable, Did::Unavailable) => true,
         (Expect::Violates(wanted), Did::Violated(found)) => wanted.name() == found.property.name(),
@@ -177,6 +177,7 @@ fn wanted(end: &Expect) -> String {
     match end {
         Expect::Pass => "a pass".to_owned(),
         Expect::Violates(wanted) => format!("a violation of {wanted}"),
+        Expect::ServesWithin(bound) => format!("a pass with answers within {bound}"),
         Expect::Stalls => "a stall".to_owned(),
         Expect::Progresses => "progress".to_owned(),
         Expect::Unavailable => "a run without a core".to_owned(),

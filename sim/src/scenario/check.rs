@@ -328,7 +328,7 @@ pub(crate) fn outside_atlas(problems: &mut Problems, path: &Path, outside: bool,
             "one that the atlas suppresses",
         );
         let expected = "an `expect` that says what comes of it, such as Violates(\"acknowledged-durable\")";
-        problems.require(*expect != Expect::Pass, &at, "true beside `expect: Pass`", expected);
+        problems.require(!expect.is_pass(), &at, "true beside `expect: Pass`", expected);
     }
 }
 

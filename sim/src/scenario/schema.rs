@@ -310,9 +310,16 @@ pub enum Expect {
     Unavailable,
     /// Any of these ends.
     AnyOf(Vec<Self>),
+    /// Like `Pass`, and a healthy quorum never leaves all writes without an answer for longer than this.
+    ServesWithin(Nanos),
 }
 
 impl Expect {
+    /// Returns whether it is `Pass`, with or without a bound on outages.
+    pub(crate) const fn is_pass(&self) -> bool {
+        matches!(self, Self::Pass | Self::ServesWithin(_))
+    }
+
     /// The expected ends: this one, or those of a list.
     #[must_use]
     pub fn ends(&self) -> &[Self] {

@@ -55,6 +55,11 @@ pub(crate) fn problems(scenario: &Scenario) -> Problems {
 }
 
 fn expect(p: &mut Problems, path: &Path, expect: &Expect) {
+    for end in expect.ends() {
+        if let Expect::ServesWithin(bound) = end {
+            check::range(p, path, super::Range::fixed(*bound), Nanos::ms(10), SAFETY_MAX);
+        }
+    }
     let Expect::AnyOf(ends) = expect else { return };
     p.require(ends.len() >= 2, path, format!("{} expected ends", ends.len()), "at least two");
     let is_flat = !ends.iter().any(|end| matches!(end, Expect::AnyOf(_)));

@@ -1,5 +1,5 @@
 //! Permanent faults: the remaining nodes must make progress, a lack of progress must be found, and the switches against such
-//! faults must be necessary.
+//! faults must be necessary. Outages: a healthy quorum must also answer writes while faults happen.
 //!
 //! Not here: the choice of the core (`run/clique.rs`), the bundled scenarios themselves (`scenarios.rs`).
 
@@ -9,11 +9,13 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use squall_checkers::violation::Property;
+use squall_raft::config::Config;
 use squall_sim::campaign::single::{How, Judged, judge};
 use squall_sim::campaign::sweep::{Job, Named, RUNS_FOR_MARKS, Report, Sweep};
 use squall_sim::campaign::verdict::Verdict;
 use squall_sim::plan::Plan;
 use squall_sim::run::subject::KvSubject;
+use squall_sim::run::{Options, Run};
 use squall_sim::scenario::{self, Expect, Mark, Range, Scenario};
 
 fn bundled(name: &str) -> Scenario {
@@ -163,4 +165,74 @@ fn marks_of_cuts_go_by_the_links_of_the_leader() {
     assert_eq!(marks("OneWay(from: Follower, to: Leader)"), [true, false, false]);
     assert_eq!(marks("Groups([[1], [2], [3], [4], [5]])"), [false, true, false]);
     assert_eq!(marks("Split(with: Leader, size: 3)"), [false, false, true]);
+}
+
+fn with_writers(fields: &str) -> String {
+    format!(r#"Scenario(nodes: 3, safety: "12s", clients: [Kv(value_bytes: 400, load: Rate(per_second: 20))], {fields})"#)
+}
+
+fn plan_with_writers(fields: &str) -> Arc<Plan> {
+    Arc::new(Plan::draw("outages", &Scenario::parse("outages.ron", &with_writers(fields)).expect("a valid scenario"), 1))
+}
+
+/// Returns whether a run has an outage. It may have no other failure.
+fn has_outage(faults: &str, expect: &str) -> bool {
+    let judged = judge(plan_with_writers(&format!("faults: [{faults}], expect: {expect}")), &KvSubject, How::default())
+        .expect("valid settings");
+    let Some(failure) = judged.failure else { return false };
+    assert_eq!((failure.property, failure.verdict.code()), (Property::Liveness, 11), "{}", failure.message);
+    assert!(failure.message.starts_with("found an outage"), "{}", failure.message);
+    true
+}
+
+/// The leader refuses each command as if it were busy.
+#[test]
+fn an_outage_ends_a_run_before_the_healing() {
+    let no_room = |_, config: &mut Config| config.limits.uncommitted_bytes_max = 100;
+    let run = Run::<KvSubject>::with_engine(plan_with_writers(""), KvSubject, Options::default(), no_room, &mut ())
+        .expect("valid settings");
+    let outcome = run.finish(&mut ());
+    let violation = outcome.violation.expect("no write is answered");
+    assert!(violation.message.contains("the nodes 1, 2, 3 were a healthy and linked quorum"), "{violation}");
+    assert!((4_500..6_000).contains(&(outcome.virtual_ns / 1_000_000)), "15 election timeouts are 4.5 s: {violation}");
+}
+
+#[test]
+fn an_election_counts_against_the_bound_of_a_scenario() {
+    let kill = r#"(when: At("2s"), what: Kill(Leader))"#;
+    assert!(has_outage(kill, r#"ServesWithin("50ms")"#));
+    assert!(!has_outage(kill, r#"ServesWithin("2s")"#));
+    assert!(!has_outage("", r#"ServesWithin("100ms")"#), "the first election does not count");
+}
+
+#[test]
+fn no_answer_is_demanded_without_a_healthy_quorum() {
+    let faults = [
+        "Kill(All)",
+        "Pause(All)",
+        "StallDisk(All)",
+        "Cut(OneWay(from: All, to: All))",
+        "Link(from: All, to: All, loss_ppm: 950_000)",
+        "Messages(from: Leader, to: Others, kinds: [\"append\"], loss_ppm: 1_000_000)",
+    ];
+    for what in faults {
+        assert!(!has_outage(&format!(r#"(when: At("2s"), lasts: "8s", what: {what})"#), r#"ServesWithin("2s")"#), "{what}");
+    }
+}
+
+/// The quorum needs a follower that has missed two seconds of writes, and its link is very narrow.
+#[test]
+fn only_the_usual_bound_leaves_time_to_catch_up() {
+    let faults = r#"(when: At("1s"), until: "3s", what: Kill(As("late", Follower))),
+        (when: At("2900ms"), what: Kill(Follower)),
+        (when: At("2900ms"), what: Bandwidth(from: All, to: All, bytes_per_second: 2_000))"#;
+    assert!(!has_outage(faults, "Pass"));
+    assert!(has_outage(faults, r#"ServesWithin("6s")"#));
+}
+
+#[test]
+fn a_bound_of_no_time_is_refused() {
+    let error =
+        Scenario::parse("outages.ron", &with_writers(r#"expect: ServesWithin("0s")"#)).expect_err("no cluster is that fast");
+    assert!(error.to_string().contains("10ms"), "{error}");
 }

@@ -39,6 +39,7 @@ fn each_loads_by_its_name_and_passes_unless_it_is_about_a_limit() {
         let expect = match source.name.as_str() {
             "constrained-election" => Expect::Stalls,
             "quorum-loss" | "disks/two-of-three" | "disks/every-disk" => Expect::Progresses,
+            "narrow-quorum" => Expect::ServesWithin(Nanos::ms(3_000)),
             "lost-majority" => Expect::Unavailable,
             "disks/lost-promises" => Expect::Violates(Property::from_name("acknowledged-durable").unwrap()),
             _ => Expect::Pass,

@@ -17,6 +17,7 @@ use squall_raft::applier::command::Command;
 use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::types::{LogIndex, NodeId, SessionId};
 
+use super::outages::writes::{Asked, Writes};
 use super::subject::{Ask, Subject};
 use super::{ClientAction, ClientContext, InputOf, OutputOf, Source};
 use crate::plan::{self, Pace, Plan};
@@ -56,6 +57,8 @@ pub(super) struct Shared {
     reminder_ns: Option<u64>,
     /// The value that the client last read or wrote, by key.
     seen: BTreeMap<u64, Option<Bytes>>,
+    /// For the judge of outages.
+    pub(super) writes: Writes,
 }
 
 /// One operation at a time.
@@ -130,6 +133,7 @@ impl Shared {
             believed_leader,
             reminder_ns: None,
             seen: BTreeMap::new(),
+            writes: Writes::default(),
         }
     }
 
@@ -252,6 +256,7 @@ impl<S: Subject> Lane<S> {
         reply: Reply,
         context: &mut ClientContext<'_, S>,
     ) {
+        shared.writes.answered(&reply);
         let Some(attempts) = self.attempts().filter(|attempts| handle >= attempts.first_handle) else {
             return; // The answer belongs to an operation that is over.
         };
@@ -384,6 +389,7 @@ impl<S: Subject> Lane<S> {
         self.handle += u64::from(shared.lanes);
         if shared.of_cluster {
             let patience_ns = self.patience_ns(shared, context);
+            shared.writes.sent(Asked::Cluster, &request);
             context.wishes.push(ClientAction::SendToCluster { handle: self.handle, request, patience_ns });
             self.forget_wake(shared);
             return;
@@ -394,6 +400,7 @@ impl<S: Subject> Lane<S> {
             Request::FollowerQuery { .. } => context.nodes.get(any()).copied().unwrap_or(shared.believed_leader),
             _ => shared.believed_leader,
         };
+        shared.writes.sent(Asked::Node(to), &request);
         context.wishes.push(ClientAction::Send { to, handle: self.handle, request });
         let wait_ns = shared.mine().timeout.0.saturating_mul(1 << doublings);
         self.overdue_ns = context.now_ns.saturating_add(wait_ns);

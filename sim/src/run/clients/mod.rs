@@ -6,6 +6,7 @@
 
 mod lane;
 pub mod live;
+pub(in crate::run) mod outages;
 pub mod subject;
 
 use std::sync::Arc;

@@ -51,6 +51,7 @@ use crate::arena::{Watch, is_patient};
 use crate::clock::RATE_PPM_TRUE;
 use crate::disk::{Disk, DiskFault};
 use crate::plan::Plan;
+use crate::run::clients::outages::Outages;
 use crate::run::judge::admissions::Admissions;
 use crate::run::judge::changes::Changes;
 use crate::run::judge::claims::Taken;
@@ -87,6 +88,8 @@ pub struct Judge {
     pub(in crate::run) marks: Marks,
     /// The obligations of each single node.
     pub(in crate::run) obligations: Obligations,
+    /// The time for which a healthy quorum has answered no write.
+    pub(in crate::run) outages: Outages,
     /// The first violation.
     pub(in crate::run) violation: Option<Box<Violation>>,
     /// Events since the last step, for triggers. They are kept only if a fault waits for events.
@@ -155,6 +158,7 @@ impl Judge {
             cluster: Cluster::new(plan.nodes),
             marks: Marks::new(plan.nodes, timeout.low.0, timeout.high.0).with_priorities(&plan.priorities),
             obligations: Obligations::new(plan),
+            outages: Outages::new(plan),
             violation: None,
             happened: Vec::new(),
             disks: Disks::new(plan.nodes),

@@ -24,6 +24,7 @@
 
 use std::collections::BTreeMap;
 
+use squall_checkers::violation::Violation;
 use squall_raft::node::Node;
 use squall_raft::node::request::Request;
 use squall_raft::types::NodeId;
@@ -96,7 +97,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     }
 
     /// True if a node of the core can get all that the core's witnesses know. A witness has the end of the log only.
-    fn can_serve(&self, core: &[NodeId]) -> bool {
+    pub(in crate::run) fn can_serve(&self, core: &[NodeId]) -> bool {
         if self.plan.engine.witnesses == 0 {
             return true;
         }
@@ -179,13 +180,18 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         match facts.judge().and_then(|()| finish::unmended(self)) {
             Ok(()) if drained => self.settled(facts.is_overdue(), observer),
             Err(violation) if facts.is_overdue() => {
-                self.ended = Some(Ending::Violated(violation.because(standing::evidence(self))));
+                self.ended = Some(Ending::Violated(self.with_standing(violation)));
             }
             _ => {
                 let again_ns = self.arena.now() + facts.election_timeout_ns / 2;
                 self.wake(again_ns, AlarmToken::Poll, observer);
             }
         }
+    }
+
+    /// Adds the state of every node to a failure of progress.
+    pub(in crate::run) fn with_standing(&self, violation: Box<Violation>) -> Box<Violation> {
+        violation.because(standing::evidence(self))
     }
 
     /// Updates the tenure. Terms only rise, so the same leader in the same term has led without a break.

@@ -31,7 +31,11 @@ pub(in crate::run) struct Lurking {
 
 /// Faults.
 impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+    /// Follows a step: looks for an outage if that is due, and begins the faults that have waited for its events.
     pub(in crate::run) fn fire_triggers(&mut self, observer: &mut dyn Observer<Node<S::Machine>>) {
+        if self.options.checks && self.arena.now() >= self.judge.outages.due_ns {
+            self.judge_outage();
+        }
         if self.judge.happened.is_empty() {
             return;
         }
@@ -60,6 +64,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         let Some(fault) = plan.faults.get(i as usize) else {
             return;
         };
+        self.judge.outages.fault_began(&fault.what, nodes);
         // A disk fault reports its own effect when it is injected, and an order when it is answered.
         if !matches!(fault.what.family(), Family::Storage | Family::Operator) {
             self.tried.insert(i, true);
