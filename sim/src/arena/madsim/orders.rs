@@ -41,7 +41,8 @@ impl Orders {
     pub(super) fn enqueue(&self, node: NodeId, what: &DiskOp, is_of_snapshots: bool) -> Result<(), Box<Violation>> {
         let (DiskOp::Write { file, .. } | DiskOp::WriteSync { file, .. }) = what else { return Ok(()) };
         let is_snapshot = matches!(Owner::of(file), Owner::PartOfSnapshot(_) | Owner::UnfinishedSnapshot(_));
-        if is_snapshot == is_of_snapshots || self.has_halted {
+        // A start writes the identity files before there is any commit.
+        if is_snapshot == is_of_snapshots || self.has_halted || Owner::of(file) == Owner::Identity {
             return Ok(());
         }
         let found = format!("found `{}` of node {node} in the wrong queue to its disk", DiskOpText(what));

@@ -11,6 +11,7 @@ use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::types::NodeId;
 
 use crate::arena::Arena;
+use crate::entropy::v1::mix;
 use crate::run::clients::subject::Subject;
 use crate::run::faults::actions::Order;
 use crate::run::{Both, Run};
@@ -95,7 +96,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             Order::Campaign => Request::Campaign,
             Order::Snapshot => Request::Snapshot,
             Order::HandOver(to) => {
-                let within_ns = self.plan.engine.election_timeout.high.0;
+                // A long time limit must not keep clients waiting for longer than a short one.
+                let timeouts = if mix(self.plan.seed, node, self.arena.now(), 0, 0).is_multiple_of(2) { 1 } else { 10 };
+                let within_ns = self.plan.engine.election_timeout.high.0.saturating_mul(timeouts);
                 Request::HandOver { to: Some(NodeId(*to)).filter(|to| *to != node), within_ns }
             }
             Order::Members { nodes, key } => Request::Change(self.drawn_change(node, nodes, *key)?),
