@@ -15,6 +15,12 @@ fn violation(message: String, evidence: impl IntoIterator<Item = Evidence>) -> B
 
 /// Updates the promised image from the reports of completed syncs.
 impl Mirror {
+    /// Returns whether the leader of a term may count on this disk for an entry.
+    #[inline]
+    fn has_promised(&self, term: u64, index: u64, hash: u64) -> bool {
+        self.promised.log.may_hold(index, hash) || self.acked_before_loss.0 == term && self.acked_before_loss.1 >= index
+    }
+
     /// Notes a completed sync. It also makes the state durable that was recovered at this boot.
     #[inline]
     pub(super) fn note_sync(&mut self) {
@@ -198,8 +204,7 @@ pub(super) fn judge_quorum(mirrors: &[Mirror], committer: &Mirror, committed: &C
         Voters::Sets(sets) => Some(sets),
     };
     if let Some(sets) = sets {
-        let has_promised =
-            |id: &&u64| mirrors.iter().any(|mirror| mirror.id == **id && mirror.promised.log.may_hold(index, hash));
+        let has_promised = |id: &&u64| mirrors.iter().any(|mirror| mirror.id == **id && mirror.has_promised(term, index, hash));
         let lacks = |set: &&Vec<u64>| set.iter().filter(has_promised).count() * 2 <= set.len();
         return sets.iter().find(lacks).map_or(Ok(()), |set| {
             let holders: Vec<&u64> = set.iter().filter(has_promised).collect();
@@ -212,14 +217,14 @@ pub(super) fn judge_quorum(mirrors: &[Mirror], committer: &Mirror, committed: &C
         });
     }
     let voters = mirrors.iter().filter(|mirror| mirror.voter).count();
-    let holders = mirrors.iter().filter(|mirror| mirror.voter && mirror.promised.log.may_hold(index, hash)).count();
+    let holders = mirrors.iter().filter(|mirror| mirror.voter && mirror.has_promised(term, index, hash)).count();
     if holders > voters / 2 { Ok(()) } else { Err(no_quorum(mirrors, committer, term, index, hash)) }
 }
 
 #[cold]
 fn no_quorum(mirrors: &[Mirror], committer: &Mirror, term: u64, index: u64, hash: u64) -> Box<Violation> {
     let (holders, others): (Vec<&Mirror>, Vec<&Mirror>) =
-        mirrors.iter().filter(|mirror| mirror.voter).partition(|mirror| mirror.promised.log.may_hold(index, hash));
+        mirrors.iter().filter(|mirror| mirror.voter).partition(|mirror| mirror.has_promised(term, index, hash));
     let ids = |mirrors: &[&Mirror]| mirrors.iter().map(|mirror| mirror.id).collect::<Vec<u64>>();
     let message = format!(
         "node {} committed index {index} (hash {hash:016x}) in term {term}, but only the disks of nodes {:?} have promised it, not those of {:?}",

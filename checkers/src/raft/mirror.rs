@@ -292,6 +292,8 @@ pub(super) struct Mirror {
     pub(super) ballot: Option<Ballot>,
     /// The latest term in which it acknowledged entries, and the last of them.
     pub(super) acked: (u64, u64),
+    /// The same, when its disk last went back to an earlier state.
+    pub(super) acked_before_loss: (u64, u64),
     /// The last promise of its disk, and its last acknowledgement. They are only evidence.
     pub(super) last_durable: Option<(Witness, Observation)>,
     pub(super) last_ack: Option<(Witness, Observation)>,
@@ -322,6 +324,7 @@ impl Mirror {
             stood: (0, None),
             ballot: None,
             acked: (0, 0),
+            acked_before_loss: (0, 0),
             last_durable: None,
             last_ack: None,
         }

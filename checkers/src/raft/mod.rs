@@ -114,6 +114,13 @@ impl RaftChecker {
         self.mirrors[slot] = Mirror { acked, life: life + 1, ..Mirror::new(node, voter) };
     }
 
+    /// Notes that a node's disk has gone back to an earlier state, which no leader knows yet. A leader may still commit by the
+    /// node's last acknowledgement. Call it after [`Self::begin_anew`].
+    pub fn excuse_last_ack(&mut self, node: u64) {
+        let slot = self.slot_of(node);
+        self.mirrors[slot].acked_before_loss = self.mirrors[slot].acked;
+    }
+
     /// Judges one observation. The cost does not depend on the number of earlier ones.
     ///
     /// # Errors

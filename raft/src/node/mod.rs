@@ -50,6 +50,8 @@ pub use self::applying::{Job, duration_ns};
 #[doc(hidden)]
 pub use self::audit::Backlog;
 use self::booting::{Booting, Next, fits, may_get_another};
+#[doc(hidden)]
+pub use self::identity::remembered;
 use self::identity::{Digests, Identity, Opening};
 use self::log_time::{NOBODY, Written};
 use self::outbox::Outbox;

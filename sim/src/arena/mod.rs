@@ -248,6 +248,12 @@ pub trait Arena<P: Process>: Sized {
     /// Clears the disk fault with this id.
     fn relieve(&mut self, node: NodeId, id: u32, observer: &mut impl Observer<P>) -> bool;
 
+    /// Gives a node that is down the files of another disk. False if that is not possible. This is no event of the trace, so
+    /// [`DiskFault::Slip`] follows it.
+    fn put_folder(&mut self, _node: NodeId, _folder: Disk) -> bool {
+        false
+    }
+
     /// Calls `look` with a node's disk; `None` if there is no such node.
     fn with_disk<R>(&self, node: NodeId, look: impl FnOnce(&Disk) -> R) -> Option<R>;
 

@@ -148,6 +148,10 @@ impl<P: Process> Arena<P> for World<P> {
         self.relieve(node, id, observer)
     }
 
+    fn put_folder(&mut self, node: NodeId, folder: Disk) -> bool {
+        Self::put_folder(self, node, folder)
+    }
+
     fn with_disk<R>(&self, node: NodeId, look: impl FnOnce(&Disk) -> R) -> Option<R> {
         self.disk(node).map(look)
     }

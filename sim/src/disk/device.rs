@@ -190,6 +190,11 @@ impl Device {
         FaultOutcome::Done
     }
 
+    /// Gives the disk the files of another one. Faults in force stay.
+    pub(crate) fn put_folder(&mut self, folder: Disk) {
+        self.disk = Disk { capacity_bytes: self.disk.capacity_bytes, ..folder };
+    }
+
     /// Ends a lasting fault. False if there is none with this number.
     pub(crate) fn relieve(&mut self, id: u32) -> bool {
         let ended = self.faults.end(id);

@@ -101,6 +101,26 @@ pub enum DiskFault {
     Wipe,
     /// The disk is replaced by a new, empty one, once. Nobody expects the data of the old one on it.
     Replace,
+    /// The node starts with another folder or other settings than it had. This only reports it: the run has made the change.
+    Slip(SlipKind),
+}
+
+/// A mistake of an operator or a drive, which the node itself cannot see.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SlipKind {
+    /// The log lacks its last batch.
+    LostTail,
+    /// The folder is an older copy.
+    Backup,
+    /// The folder is empty, and the settings let a log begin there.
+    EmptyFolder,
+    /// A clone takes the place of the machine.
+    Clone,
+    /// The original takes the place of its clone.
+    Original,
+    /// The settings name other first members.
+    FirstMembers,
 }
 
 impl DiskFault {
@@ -108,7 +128,7 @@ impl DiskFault {
     pub(crate) const fn lasts(&self) -> bool {
         match self {
             Self::Errors { .. } | Self::Full { .. } | Self::Lying { .. } | Self::Misdirect { .. } | Self::Reorder => true,
-            Self::Rot { .. } | Self::RotIn { .. } | Self::Wipe | Self::Replace => false,
+            Self::Rot { .. } | Self::RotIn { .. } | Self::Wipe | Self::Replace | Self::Slip(_) => false,
         }
     }
 }
@@ -355,7 +375,8 @@ impl Disk {
             | DiskFault::Full { .. }
             | DiskFault::Lying { .. }
             | DiskFault::Misdirect { .. }
-            | DiskFault::Reorder => FaultOutcome::Done,
+            | DiskFault::Reorder
+            | DiskFault::Slip(_) => FaultOutcome::Done,
         }
     }
 }

@@ -33,7 +33,7 @@ use squall_raft::process::{DiskError, DiskOp, DiskReply, FileName};
 pub use crate::deprecated::{Dealt, Touch};
 pub use content::Content;
 pub use device::{Crash, DiskWeather};
-pub use fault::{DiskAnomaly, DiskFault, FaultOutcome, Kinds};
+pub use fault::{DiskAnomaly, DiskFault, FaultOutcome, Kinds, SlipKind};
 pub use power::{PowerLoss, WriteFate};
 
 use device::Field;

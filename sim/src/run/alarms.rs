@@ -18,6 +18,8 @@ pub(super) enum AlarmToken {
     Supervisor(u64),
     /// The operator looks after a node that has lost its disk.
     Renewal(u64),
+    /// Folders are copied.
+    Backup,
     SafetyEnds,
     WorkEnds,
     Poll,
@@ -35,6 +37,7 @@ impl AlarmToken {
             Self::SafetyEnds => (6, 0, 0),
             Self::WorkEnds => (7, 0, 0),
             Self::Poll => (8, 0, 0),
+            Self::Backup => (20, 0, 0),
             Self::Reminder(client) => (9, 0, client),
             // A cluster has a handful of nodes.
             Self::Supervisor(node) => (10, 0, node as u32),
@@ -58,6 +61,7 @@ impl AlarmToken {
             9 => Self::Reminder(low),
             10 => Self::Supervisor(low as u64),
             11 => Self::Renewal(low as u64),
+            20 => Self::Backup,
             _ => return None,
         })
     }

@@ -89,7 +89,11 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             let is_known = |core: &&Core| core.log().holds(last) && core.snapshot().index <= last.index && !core.lacks_state();
             knowing_members(process).filter(is_known).is_some_and(|core| *core.members_at(last.index) != members)
         };
-        if let Some(other) = self.arena.node_ids().find(|other| self.arena.with_process(*other, differs) == Some(true)) {
+        // Nor does it know them before the state from which it has started, though it may offer an older snapshot.
+        let began_before = |other: &NodeId| self.supervisor.restored.get(other).is_none_or(|restored| *restored <= last.index);
+        if let Some(other) =
+            self.arena.node_ids().filter(began_before).find(|other| self.arena.with_process(*other, differs) == Some(true))
+        {
             let found = format!("node {node} and node {other} have the entry {last}, and know different members there");
             self.judge.found(Some(Violation::new(Property::ElectionSafety, found)));
         }

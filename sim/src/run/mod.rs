@@ -59,6 +59,7 @@ use self::phases::liveness::Tenure;
 use self::phases::orders::OpenOrders;
 use self::phases::renewal::Renewal;
 use self::phases::safety::Lurking;
+use self::phases::slips::Slips;
 use self::phases::supervisor::Supervisor;
 use self::settings::SettingsError;
 use self::subject::Subject;
@@ -123,6 +124,7 @@ pub struct Run<S: Subject, A = World<Node<<S as Subject>::Machine>>> {
     tried: BTreeMap<u32, bool>,
     lurking: Vec<Lurking>,
     open_orders: OpenOrders,
+    slips: Slips<S::Machine>,
     /// The time at which each mark of `never` was reached.
     excluded_at_ns: BTreeMap<Mark, u64>,
     /// Restarts nodes that halted.
@@ -282,6 +284,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             tried: BTreeMap::new(),
             lurking: Vec::new(),
             open_orders: OpenOrders::default(),
+            slips: Slips::new(&plan),
             excluded_at_ns: BTreeMap::new(),
             supervisor: Supervisor::new(entropy),
             lost: BTreeMap::new(),
@@ -326,6 +329,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         let mut both = Both::of(&mut self.judge, observer);
         self.arena.wake_at(plan.safety.0, AlarmToken::SafetyEnds.pack(), &mut both);
         self.obey(outputs, observer);
+        self.back_up(observer);
         for client in disorder::start_order(self.clients.len()) {
             self.with_client(client, observer, |client, context| client.start(context));
         }
@@ -454,6 +458,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             }
             Some(AlarmToken::Late(i)) => self.send_late(i, observer),
             Some(AlarmToken::Supervisor(node)) => self.start_if_down(node, observer),
+            Some(AlarmToken::Backup) => self.back_up(observer),
             Some(AlarmToken::Renewal(node)) => self.renew(node, observer),
             // The phase may have ended early, see `Run::end_safety_phase`.
             Some(AlarmToken::SafetyEnds) if self.phase == Phase::Safety => self.heal(observer),

@@ -64,6 +64,7 @@ capabilities! {
     HandOver = "hand_over": "An operator who tells leaders to hand over.",
     Members = "members": "An operator who changes the members.",
     Snapshot = "snapshot": "An operator who tells nodes to take a snapshot.",
+    Slip = "slip": "A node that starts with another folder or other settings than it had.",
 }
 
 impl Scenario {

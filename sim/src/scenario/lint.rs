@@ -153,11 +153,10 @@ impl Advice<'_> {
 
     fn about_faults(&self) -> Vec<Invalid> {
         let mut warnings = Vec::new();
-        let loses_power = self
-            .scenario
-            .faults
-            .iter()
-            .any(|fault| matches!(fault.what, What::PowerLoss(_) | What::WipeDisk(_) | What::Anything(_)));
+        let loses_power =
+            self.scenario.faults.iter().any(|fault| {
+                matches!(fault.what, What::PowerLoss(_) | What::WipeDisk(_) | What::LoseTail(_) | What::Anything(_))
+            });
         for (n, fault) in self.scenario.faults.iter().enumerate() {
             if matches!(fault.what, What::LyingFsync(_)) && !loses_power {
                 let path = Path::new().field("faults").item(n).field("what");

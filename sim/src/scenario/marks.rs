@@ -144,6 +144,12 @@ marks! {
     OrderRefused = "order_refused": "A node refused an operator's order, or had nothing to do for it.",
     OlderReleaseLeftBehind = "older_release_left_behind":
         "A node went back to an older release without snapshots, and needs one. It cannot catch up, so no progress is demanded of it.",
+    TailLost = "tail_lost":
+        "A node started without the last batch that its disk had promised.",
+    ImpostorHalted = "impostor_halted":
+        "A node ran with an older copy of its folder or with an empty one, and halted because another member refused it.",
+    FirstMembersEdited = "first_members_edited":
+        "A node started with settings that name other first members.",
 }
 
 impl Mark {
@@ -166,6 +172,7 @@ impl Mark {
             Self::MessageLost => &[Capability::Loss, Capability::MessageKinds],
             Self::MessageDuplicated => &[Capability::Duplication],
             Self::MessageReordered => &[Capability::Reordering, Capability::MessageKinds],
+            Self::TailLost | Self::ImpostorHalted | Self::FirstMembersEdited => &[Capability::Slip],
             Self::OperatorCampaigned => &[Capability::Campaign],
             Self::LeadershipHandedOver | Self::WitnessLed => &[Capability::HandOver],
             Self::MembersChanged | Self::TwoSetsOfVoters => &[Capability::Members, Capability::Renewal],

@@ -14,7 +14,7 @@ use super::node::{Call, Packet};
 use super::settings::{ClientId, RequestHandle, Status};
 use super::{Field, World};
 use crate::clock::{Clock, RATE_PPM_MAX, RATE_PPM_MIN};
-use crate::disk::{DiskFault, DiskWeather, FaultOutcome};
+use crate::disk::{Disk, DiskFault, DiskWeather, FaultOutcome};
 use crate::entropy::v1::{between, mix};
 use crate::events::What;
 use crate::network::{LinkWeather, Passage};
@@ -240,6 +240,13 @@ impl<P: Process> World<P> {
         let event = WorldEvent::DiskFaulted { node, id, fault, dealt, disk: target.device.disk() };
         self.trace.emit(self.now_ns, observer, event);
         Some(dealt)
+    }
+
+    /// Gives a node that is down the files of another disk. False if it runs.
+    pub fn put_folder(&mut self, node: NodeId, folder: Disk) -> bool {
+        let Some(at) = self.position(node).filter(|at| self.nodes[*at].process.is_none()) else { return false };
+        self.nodes[at].device.put_folder(folder);
+        true
     }
 
     /// Clears the disk fault with this id.

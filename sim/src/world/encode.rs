@@ -264,6 +264,7 @@ fn fault_words(fault: &DiskFault) -> [u64; 5] {
             [6, key, bits, u64::from(from) << 32 | u64::from(to), u64::from(outside_atlas)]
         }
         DiskFault::Wipe => [7, 0, 0, 0, 0],
+        DiskFault::Slip(kind) => [11, kind as u64, 0, 0, 0],
         DiskFault::Replace => [9, 0, 0, 0, 0],
         // No file of a simulated disk reaches 4 GiB.
         DiskFault::RotIn { key, bits, segment, bytes: (from, to), outside_atlas } => {

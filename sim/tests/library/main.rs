@@ -22,4 +22,5 @@ mod scenario_general;
 mod scenario_guide;
 mod scenario_plan;
 mod scenario_written;
+mod slips;
 mod world;

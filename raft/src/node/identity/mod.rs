@@ -30,6 +30,7 @@ pub(super) use self::digests::Digests;
 pub(super) use self::files::Opening;
 pub(super) use self::meetings::Identity;
 use self::record::Record;
+pub use self::record::remembered;
 use super::log_time::NOBODY;
 use super::{EffectSink, Node, NodePhase, Running};
 use crate::applier::StateMachine;

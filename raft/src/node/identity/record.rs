@@ -22,7 +22,7 @@ use crate::log_view::{LogView, View};
 use crate::membership::Configuration;
 use crate::process::Boot;
 use crate::store::Identity as Owner;
-use crate::types::{BootNumber, ClusterId, Incarnation, LogIndex, NodeId, Peer};
+use crate::types::{BootNumber, ClusterId, Incarnation, LogId, LogIndex, NodeId, Peer};
 
 const MAGIC: &[u8; 8] = b"SQUALLID";
 
@@ -194,4 +194,14 @@ impl Record {
             })?,
         })
     }
+}
+
+/// The position of a member's present incarnation by the identity files of another one: the batches of its log, and its last
+/// committed entry. A simulator tells by it which losses that one can notice.
+#[doc(hidden)]
+#[must_use]
+pub fn remembered(files: &[Bytes], member: Peer) -> Option<(u64, LogId)> {
+    let record = files.iter().filter_map(Record::decode).max_by_key(|record| record.generation)?;
+    let known = record.known(member.node).filter(|known| known.incarnation >= member.incarnation && !known.is_renewed)?;
+    Some((known.position.batches, known.position.committed))
 }

@@ -496,6 +496,12 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
         self.relieve_disk(node, id, observer)
     }
 
+    fn put_folder(&mut self, node: NodeId, folder: Disk) -> bool {
+        let Some(at) = self.position(node).filter(|at| self.hosts[*at].status == Status::Down) else { return false };
+        self.shared.machine(at).device.put_folder(folder);
+        true
+    }
+
     fn with_disk<R>(&self, node: NodeId, look: impl FnOnce(&Disk) -> R) -> Option<R> {
         let at = self.position(node)?;
         Some(look(self.shared.machine(at).device.disk()))

@@ -153,6 +153,15 @@ pub enum Action {
         /// Set if the operation was carried out before the crash.
         executed: bool,
     },
+    /// Let the next start of a node meet a slip, if the atlas allows it then.
+    Slip {
+        /// The node.
+        node: u64,
+        /// The fault's place in the plan.
+        fault: u32,
+        /// The slip.
+        slip: Slip,
+    },
     /// Give an operator's order.
     Order {
         /// The fault's place in the plan.
@@ -162,6 +171,24 @@ pub enum Action {
         /// The order.
         order: Order,
     },
+}
+
+/// A change to the folder or the settings of a node that is down.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Slip {
+    /// The last batch of the log is lost.
+    LostTail,
+    /// The folder is replaced by a copy of this age.
+    Backup(Nanos),
+    /// The folder is emptied, and the settings let a log begin there.
+    EmptyFolder,
+    /// A clone of this age takes the place of the machine.
+    Clone(Nanos),
+    /// The original takes the place of its clone.
+    Original,
+    /// The settings name these voters as the first members.
+    FirstMembers(Vec<u64>),
 }
 
 /// An operator's order.

@@ -12,6 +12,8 @@
 //! A detectable fault visibly damages acknowledged data. The intact disks must hold a quorum of every configuration. Those of
 //! witnesses do not count, because they hold only the end of the log.
 //!
+//! A slip is detectable only if other members remember enough (`run::phases::slips`).
+//!
 //! The third class is prevented where it would happen, in the power loss and the damage code of [`crate::disk`],
 //! because they know the bytes. This module does the arithmetic of the second class. A pure function. Not here: which
 //! nodes are damaged (`run::phases::supervisor`).
@@ -34,7 +36,7 @@ pub enum Class {
 #[must_use]
 pub const fn class(fault: &DiskFault) -> Class {
     match fault {
-        DiskFault::Rot { .. } | DiskFault::RotIn { .. } | DiskFault::Wipe => Class::Detectable,
+        DiskFault::Rot { .. } | DiskFault::RotIn { .. } | DiskFault::Wipe | DiskFault::Slip(_) => Class::Detectable,
         DiskFault::Misdirect { writes, .. } if *writes > 0 => Class::Detectable,
         DiskFault::Misdirect { .. }
         | DiskFault::Errors { .. }

@@ -38,6 +38,7 @@ impl Faults {
             | Hit::Links(_)
             | Hit::Flapping { .. }
             | Hit::Storage(_)
+            | Hit::Cloned(_)
             | Hit::Nothing => {}
         }
     }

@@ -14,6 +14,7 @@ mod operators;
 mod processes;
 pub mod rot;
 pub(super) mod snapshots;
+pub(super) mod tail;
 mod targets;
 mod waiting;
 
@@ -26,7 +27,7 @@ use self::waiting::Waiting;
 use crate::disk::DiskFault;
 use crate::entropy::{Entropy, Owner, Stream};
 use crate::plan::{Ends, Fault, Network, When};
-use crate::run::faults::actions::{Action, Alarm, AlarmKind, Outputs};
+use crate::run::faults::actions::{Action, Alarm, AlarmKind, Outputs, Slip};
 use crate::run::faults::rot::RotPlace;
 use crate::run::faults::targets::{Links, directed, links_of, resolve_many, settle};
 use crate::run::judge::cluster::Cluster;
@@ -77,6 +78,8 @@ struct Active {
 #[derive(Clone, Debug)]
 enum Hit {
     Down(Vec<u64>),
+    /// Clones run in the place of these machines.
+    Cloned(Vec<u64>),
     Paused(Vec<u64>),
     /// Paused, with a clock that stands still.
     Suspended(Vec<u64>),
@@ -450,6 +453,18 @@ impl Faults {
                 }
                 (Hit::Down(nodes.clone()), nodes)
             }
+            What::LoseTail(who) => self.slip(i, hit(who), &Slip::LostTail, outputs),
+            What::RestoreBackup { who, age } => self.slip(i, hit(who), &Slip::Backup(age.low), outputs),
+            What::Reinitialize(who) => self.slip(i, hit(who), &Slip::EmptyFolder, outputs),
+            What::FirstMembers { who, voters } => match (hit(who), hit(voters)) {
+                (_, voters) if voters.is_empty() => (Hit::Nothing, voters),
+                (nodes, voters) => self.slip(i, nodes, &Slip::FirstMembers(voters), outputs),
+            },
+            What::CloneMachine { who, age } => {
+                let nodes = hit(who);
+                self.swap(i, &nodes, &Slip::Clone(age.low), outputs);
+                (Hit::Cloned(nodes.clone()), nodes)
+            }
             What::ReorderDisk(who) => inflict((i, fault), hit(who), DiskFault::Reorder, outputs),
             What::ClockRate { who, rate_ppm } => {
                 let nodes = hit(who);
@@ -482,6 +497,7 @@ impl Faults {
         self.holds.end(i, &hit);
         match &hit {
             Hit::Down(nodes) => self.let_start(nodes, outputs),
+            Hit::Cloned(nodes) => self.swap(i, nodes, &Slip::Original, outputs),
             Hit::Paused(nodes) | Hit::Slowed { nodes, stopped: true, .. } => self.resume(i, nodes, outputs),
             Hit::Suspended(nodes) => {
                 self.recompute(&hit, outputs);

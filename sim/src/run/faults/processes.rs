@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use super::actions::{Action, Outputs};
+use super::actions::{Action, Outputs, Slip};
 use super::{Faults, Hit};
 
 impl Faults {
@@ -16,6 +16,20 @@ impl Faults {
             outputs.actions.push(how(node));
         }
         (Hit::Down(nodes.clone()), nodes)
+    }
+
+    /// Ends processes, whose next start meets a slip.
+    pub(super) fn slip(&mut self, fault: u32, nodes: Vec<u64>, slip: &Slip, outputs: &mut Outputs) -> (Hit, Vec<u64>) {
+        let how = if matches!(slip, Slip::FirstMembers(_)) { Action::Kill } else { Action::PowerLoss };
+        let (hit, nodes) = self.take_down(nodes, how, outputs);
+        outputs.actions.extend(nodes.iter().map(|node| Action::Slip { node: *node, fault, slip: slip.clone() }));
+        (hit, nodes)
+    }
+
+    /// Exchanges machines for their clones, or the reverse, and starts them at once.
+    pub(super) fn swap(&mut self, fault: u32, nodes: &[u64], slip: &Slip, outputs: &mut Outputs) {
+        self.slip(fault, nodes.to_vec(), slip, outputs);
+        self.let_start(nodes, outputs);
     }
 
     /// Starts the processes that no other fault holds down.

@@ -24,9 +24,7 @@ pub enum RotPlace {
 /// Finds the place on a disk: a segment, and the bytes in it. `None` if the log there has no such place.
 #[must_use]
 pub fn find(disk: &Disk, place: RotPlace) -> Option<(SegmentId, Range<u64>)> {
-    let segments = disk.promised_files().filter_map(|(name, content)| Some((SegmentId::parse(name)?, content)));
-    let mut segments: Vec<(SegmentId, &Content)> = segments.collect();
-    segments.sort_by_key(|(segment, _)| segment.unique);
+    let segments = segments(disk);
     match place {
         RotPlace::Segment(nth) => {
             let at = segments.len().checked_sub(usize::try_from(nth).ok()?)?;
@@ -42,6 +40,14 @@ pub fn find(disk: &Disk, place: RotPlace) -> Option<(SegmentId, Range<u64>)> {
     }
 }
 
+/// The promised segments of a disk, the oldest one first.
+pub(super) fn segments(disk: &Disk) -> Vec<(SegmentId, &Content)> {
+    let segments = disk.promised_files().filter_map(|(name, content)| Some((SegmentId::parse(name)?, content)));
+    let mut segments: Vec<(SegmentId, &Content)> = segments.collect();
+    segments.sort_by_key(|(segment, _)| segment.unique);
+    segments
+}
+
 /// Follows one entry through a frame. A truncation removes it, and it may be appended anew.
 fn note(frame: &Frame, segment: SegmentId, index: LogIndex, found: &mut Option<(SegmentId, Range<u64>)>) {
     for (number, record) in frame.records.iter().enumerate() {
@@ -55,7 +61,7 @@ fn note(frame: &Frame, segment: SegmentId, index: LogIndex, found: &mut Option<(
     }
 }
 
-fn each_frame(content: &Content, mut each: impl FnMut(Frame)) {
+pub(super) fn each_frame(content: &Content, mut each: impl FnMut(Frame)) {
     let mut walk = Walk::of(content.len());
     let mut bytes = Vec::new();
     while let Some((offset, len)) = walk.wants() {

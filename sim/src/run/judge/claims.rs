@@ -85,7 +85,8 @@ impl Judge {
     /// Judges what a running node did with the message before, and notes the new one.
     #[inline]
     pub(super) fn took(&mut self, (at_ns, number): (u64, u64), node: u64, from: u64, message: &Message) {
-        if let Some(taken) = self.taken.take() {
+        // A node that was refused drops all messages while it notes that on its disk.
+        if let Some(taken) = self.taken.take().filter(|taken| !self.disks.is_impostor(taken.by)) {
             self.claimed(taken.at.0, taken.at.1, Some(taken.handled()));
         }
         if self.admissions.hears(node, from, message) {

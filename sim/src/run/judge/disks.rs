@@ -7,7 +7,9 @@ use std::collections::BTreeMap;
 
 use squall_checkers::recoverability::{FoundRot, GaveUp};
 
-use crate::disk::{Disk, DiskAnomaly, DiskFault, FaultOutcome, PowerLoss};
+use super::shadow::ShadowLog;
+use super::{Judge, position};
+use crate::disk::{Disk, DiskAnomaly, DiskFault, FaultOutcome, PowerLoss, SlipKind};
 use crate::run::judge::marks::Marks;
 use crate::scenario::Mark;
 
@@ -43,6 +45,28 @@ struct Notes {
     broken: bool,
     /// They did so at any time.
     was_broken: bool,
+    /// The folder is an older copy or an empty one, which other members refuse.
+    is_impostor: bool,
+}
+
+impl Judge {
+    /// The promised log of a node.
+    pub(in crate::run) fn shadow(&self, node: u64) -> Option<&ShadowLog> {
+        self.shadows.get(position(node))
+    }
+
+    /// Notes that a slip gives a node an earlier folder. From now on the node is held to the promises of that one. All that the
+    /// cluster has committed still counts.
+    pub(in crate::run) fn went_back(&mut self, at: (u64, u64), node: u64, mut shadow: ShadowLog, disk: &Disk, is_impostor: bool) {
+        let compared = self.tails.clone();
+        self.begin_anew(node);
+        self.tails = compared;
+        self.checker.excuse_last_ack(node);
+        shadow.read_anew(disk, &mut |seen| self.checked(|judge| judge.see(at.0, at.1, &seen)));
+        self.shadows[position(node)] = shadow;
+        self.disks.nodes[position(node)] = Notes { was_broken: true, is_impostor, ..Notes::default() };
+        self.disks.has_spoilt = true;
+    }
 }
 
 impl Disks {
@@ -171,12 +195,17 @@ impl Disks {
     pub fn gave_up(&mut self, node: u64, at_ns: u64, reason: &str) -> GaveUp {
         let notes = self.of(node).copied().unwrap_or_default();
         let touched = notes.failed || notes.no_room || notes.strange;
-        GaveUp { node, at_ns, reason: reason.to_owned(), touched, intact: !notes.broken }
+        GaveUp { node, at_ns, reason: reason.to_owned(), touched, intact: !notes.broken && !notes.is_impostor }
+    }
+
+    /// Returns whether other members refuse the node's folder.
+    pub fn is_impostor(&self, node: u64) -> bool {
+        self.nodes.get(position(node)).is_some_and(|notes| notes.is_impostor)
     }
 
     /// Returns whether an operation of this boot went wrong.
     pub fn went_wrong(&self, node: u64) -> bool {
-        let notes = self.nodes.get(super::position(node)).copied().unwrap_or_default();
+        let notes = self.nodes.get(position(node)).copied().unwrap_or_default();
         notes.failed || notes.no_room || notes.strange
     }
 
@@ -187,12 +216,12 @@ impl Disks {
 
     /// Returns whether the media may ever have lacked promised data.
     pub fn was_damaged(&self, node: u64) -> bool {
-        self.nodes.get(super::position(node)).is_some_and(|notes| notes.wrote_astray || notes.was_broken)
+        self.nodes.get(position(node)).is_some_and(|notes| notes.wrote_astray || notes.was_broken)
     }
 
     /// Returns whether the disk has carried out every operation as it was told, in any boot.
     pub fn has_never_failed(&self, node: u64) -> bool {
-        self.nodes.get(super::position(node)).is_some_and(|notes| !notes.has_failed) && self.is_sound(node)
+        self.nodes.get(position(node)).is_some_and(|notes| !notes.has_failed) && self.is_sound(node)
     }
 
     /// Returns whether any node may hold wrong data from any disk.
@@ -210,6 +239,7 @@ impl Disks {
         marks.hit_if(notes.broken, Mark::DamageHaltedNode);
         marks.hit_if(notes.broken && notes.wrote_astray, Mark::MisdirectedWriteReported);
         marks.hit_if(disk.is_wiped(), Mark::WipedNodeStayedOut);
+        marks.hit_if(notes.is_impostor && !notes.broken && !self.went_wrong(node), Mark::ImpostorHalted);
         self.gave_up(node, at_ns, reason)
     }
 }
@@ -236,5 +266,10 @@ const fn kind(fault: &DiskFault) -> &'static str {
         DiskFault::RotIn { .. } => "rot_at",
         DiskFault::Wipe => "wipe_disk",
         DiskFault::Replace => "renew",
+        DiskFault::Slip(SlipKind::LostTail) => "lose_tail",
+        DiskFault::Slip(SlipKind::Backup) => "restore_backup",
+        DiskFault::Slip(SlipKind::EmptyFolder) => "reinitialize",
+        DiskFault::Slip(SlipKind::Clone | SlipKind::Original) => "clone_machine",
+        DiskFault::Slip(SlipKind::FirstMembers) => "first_members",
     }
 }

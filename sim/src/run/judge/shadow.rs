@@ -72,6 +72,12 @@ impl ShadowLog {
         self.log.len() as u64
     }
 
+    /// Reads a disk that has gone back in time, and reports all its promises as new ones.
+    pub fn read_anew(&mut self, disk: &Disk, report: &mut impl FnMut(Seen)) {
+        self.read_again(disk, &mut |_| {});
+        self.report_change(&Self::new(self.node), report);
+    }
+
     /// Notes that the node replaces its log. Its disk will promise the same, without the hash.
     pub fn expect_replacement(&mut self, last: LogId, hash: u64) {
         self.replacements.push((last, hash));

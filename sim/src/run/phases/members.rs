@@ -90,13 +90,18 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         Some(self.draw_change(leader, nodes, key)).filter(|change| is_careless || !self.relies_on_damage(leader, change))
     }
 
-    /// The change that gives nodes a certain place.
-    pub(super) fn certain_change(&self, voters: &[u64], learners: &[u64], without: &[u64]) -> Change {
+    /// The change that gives nodes a certain place. `None` if a witness would join as a learner, for which it has no state machine.
+    pub(super) fn certain_change(&self, leader: NodeId, voters: &[u64], learners: &[u64], without: &[u64]) -> Option<Change> {
         let mut change = Change::default();
         (change.witnesses, change.voters) = voters.iter().copied().map(NodeId).partition(|node| self.is_witness(*node));
         change.learners.extend(learners.iter().copied().map(NodeId));
         change.gone.extend(without.iter().copied().map(NodeId));
-        change
+        let (members, mut witnesses) = (self.members_of(leader), change.learners.iter().filter(|node| self.is_witness(**node)));
+        if witnesses.clone().next().is_none() {
+            return Some(change);
+        }
+        // The leader refuses it while the witness is a member, so the order has that condition.
+        witnesses.all(|witness| members.contains(*witness)).then(|| change.clone().only_if(members))
     }
 
     /// The nodes that lead. Two may do so at once, and each has its own operator.

@@ -11,5 +11,6 @@ pub(in crate::run) mod orders;
 pub(in crate::run) mod renewal;
 pub(in crate::run) mod safety;
 mod silence;
+pub(in crate::run) mod slips;
 mod standing;
 pub(in crate::run) mod supervisor;

@@ -102,7 +102,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
                 Request::HandOver { to: Some(NodeId(*to)).filter(|to| *to != node), within_ns }
             }
             Order::Members { nodes, key } => Request::Change(self.drawn_change(node, nodes, *key)?),
-            Order::Change { voters, learners, without } => Request::Change(self.certain_change(voters, learners, without)),
+            Order::Change { voters, learners, without } => Request::Change(self.certain_change(node, voters, learners, without)?),
         })
     }
 

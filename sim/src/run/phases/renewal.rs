@@ -89,6 +89,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         };
         self.arena.reconfigure(node, change, both);
         self.lose_database(node);
+        self.forget_slips(node, observer);
         self.configs.entry(node).and_modify(|config| config.me.incarnation = incarnation);
         self.judge.begins(node, incarnation);
         self.supervisor.forget(node.0);

@@ -146,6 +146,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             Action::Campaign(_) | Action::HandOver(_) | Action::Members { .. } | Action::Change { .. } | Action::Snapshot(_) => {
                 unreachable!("found {action:?}, expected `Action::Order`")
             }
+            Action::Slip { node, fault, ref slip } => self.plan_slip(NodeId(node), fault, slip.clone()),
             Action::Renew(node) => self.lose(node),
             Action::PowerLoss(node) => {
                 arena.power_loss(NodeId(node), both);

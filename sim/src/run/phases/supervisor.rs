@@ -38,11 +38,13 @@ pub(in crate::run) struct Supervisor {
     halts: BTreeMap<u64, (u64, u32)>,
     /// Nodes that were up before.
     known: BTreeSet<u64>,
+    /// By node: the last entry of the state from which it has started.
+    pub restored: BTreeMap<NodeId, LogIndex>,
 }
 
 impl Supervisor {
     pub fn new(entropy: Entropy) -> Self {
-        Self { key: entropy.key(Owner::Operator, 0), halts: BTreeMap::new(), known: BTreeSet::new() }
+        Self { key: entropy.key(Owner::Operator, 0), halts: BTreeMap::new(), known: BTreeSet::new(), restored: BTreeMap::new() }
     }
 
     /// Records that a node halted. Returns how long it stays down.
@@ -103,9 +105,14 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         if self.is_lost(node) {
             return self.renew(node, observer);
         }
-        self.drill(NodeId(node));
-        self.open_database(NodeId(node), observer);
+        if !self.has_slipped(NodeId(node)) {
+            self.drill(NodeId(node));
+        }
         let is_up = self.judge.cluster.get(node).is_some_and(|view| view.up);
+        if !is_up {
+            self.slip(NodeId(node), observer);
+        }
+        self.open_database(NodeId(node), observer);
         let both = &mut Both::of(&mut self.judge, observer);
         if !is_up && let Some(rate_ppm) = self.faults.starts(node) {
             self.arena.set_clock_rate(NodeId(node), rate_ppm, both);
@@ -118,6 +125,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     /// no longer start a new one.
     pub(in crate::run) fn came_up(&mut self, node: u64, observer: &mut dyn Observer<Node<S::Machine>>) {
         let again = self.supervisor.came_up(node);
+        let applied = self.arena.with_process(NodeId(node), |process| Some(process.applier()?.applied())).flatten();
+        self.supervisor.restored.insert(NodeId(node), applied.unwrap_or_default());
+        self.correct_settings(NodeId(node), observer);
         self.judge.marks.hit_if(again, Mark::HaltedNodeCameBack);
         self.judge.marks.hit_if(self.has_persisted(NodeId(node)), Mark::StartedFromDatabase);
         if self.supervisor.is_new(node) {
@@ -148,7 +158,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 
     /// True if the media of a node lack promised data, or were replaced and do not have the log yet.
     pub(in crate::run) fn is_damaged(&self, node: NodeId) -> bool {
-        self.lost.contains_key(&node.0) || self.arena.with_disk(node, |disk| !disk.is_intact()).unwrap_or(false)
+        self.lost.contains_key(&node.0)
+            || self.has_slipped(node)
+            || self.arena.with_disk(node, |disk| !disk.is_intact()).unwrap_or(false)
     }
 
     /// True if progress can be demanded of a node: no fault in force holds it back, and its media are intact.

@@ -747,6 +747,91 @@ faults! {
         }
     }
 
+    /// The machine loses power, and its drive the last batch of the log, though a sync had promised it.
+    LoseTail(Target) = ["lose_tail"] in Storage {
+        Self::LoseTail(who) => {
+            kind: "lose_tail",
+            is_instant: false,
+            is_in_atlas: true,
+            asks_for: [Capability::Slip],
+            general: ["LoseTail(Met)"],
+            fields(v): v.target(None, who),
+        }
+    }
+
+    /// The machine is switched off. At the end it starts with an older copy of its folder.
+    RestoreBackup {
+        /// The owner of the folder.
+        who: Target,
+        /// The age of the copy when the fault begins.
+        age: Range<Nanos>,
+    } = ["restore_backup"] in Storage {
+        Self::RestoreBackup { who, age } => {
+            kind: "restore_backup",
+            is_instant: false,
+            is_in_atlas: true,
+            asks_for: [Capability::Slip],
+            general: [r#"RestoreBackup(who: Met, age: ("300ms", "2s"))"#],
+            fields(v): {
+                v.target(Some("who"), who);
+                v.value("age", age, (Nanos(0), SAFETY_MAX));
+            },
+        }
+    }
+
+    /// The machine is switched off. At the end it starts as the same member, with an empty folder and `initialize`.
+    Reinitialize(Target) = ["reinitialize"] in Storage {
+        Self::Reinitialize(who) => {
+            kind: "reinitialize",
+            is_instant: false,
+            is_in_atlas: true,
+            asks_for: [Capability::Slip],
+            general: ["Reinitialize(Met)"],
+            fields(v): v.target(None, who),
+        }
+    }
+
+    /// A clone runs in the place of the machine. At the end the original is back, with the folder that it had.
+    CloneMachine {
+        /// The original.
+        who: Target,
+        /// The time since the clone was made.
+        #[serde(default)]
+        age: Range<Nanos>,
+    } = ["clone_machine"] in Storage {
+        Self::CloneMachine { who, age } => {
+            kind: "clone_machine",
+            is_instant: false,
+            is_in_atlas: true,
+            asks_for: [Capability::Slip],
+            general: ["CloneMachine(who: Met)", r#"CloneMachine(who: Met, age: ("500ms", "2s"))"#],
+            fields(v): {
+                v.target(Some("who"), who);
+                v.value("age", age, (Nanos(0), SAFETY_MAX));
+            },
+        }
+    }
+
+    /// The process dies. At the end it is restarted with settings that name other first members.
+    FirstMembers {
+        /// The node whose settings are edited.
+        who: Target,
+        /// The voters that they name.
+        voters: Target,
+    } = ["first_members"] in Storage {
+        Self::FirstMembers { who, voters } => {
+            kind: "first_members",
+            is_instant: false,
+            is_in_atlas: true,
+            asks_for: [Capability::Slip],
+            general: ["FirstMembers(who: Met, voters: [Met, Any])", "FirstMembers(who: Met, voters: Met)"],
+            fields(v): {
+                v.target(Some("who"), who);
+                v.target(Some("voters"), voters);
+            },
+        }
+    }
+
     /// A fault of any other kind, drawn for each occurrence. A plan has the drawn fault.
     Anything(Target) = ["anything"] in Process {
         Self::Anything(who) => {
