@@ -97,7 +97,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             Order::Snapshot => Request::Snapshot,
             Order::HandOver(to) => {
                 // A long time limit must not keep clients waiting for longer than a short one.
-                let timeouts = if mix(self.plan.seed, node, self.arena.now(), 0, 0).is_multiple_of(2) { 1 } else { 10 };
+                let timeouts = if mix(self.plan.seed, node.0, self.arena.now(), 0, 0).is_multiple_of(2) { 1 } else { 10 };
                 let within_ns = self.plan.engine.election_timeout.high.0.saturating_mul(timeouts);
                 Request::HandOver { to: Some(NodeId(*to)).filter(|to| *to != node), within_ns }
             }

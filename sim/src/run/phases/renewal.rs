@@ -81,6 +81,15 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         self.wake(self.arena.now() + LOOK_EVERY_NS, AlarmToken::Renewal(node), observer);
     }
 
+    /// True if a member halts because a late copy of its order has renewed it a second time. The order's condition cannot prevent
+    /// that for the first renewal of a cluster, because members without incarnations stand for all with the same roles.
+    pub(super) fn is_renewed_twice(&self, node: NodeId, reason: &str) -> bool {
+        let is_later = |members: &Configuration| members.incarnation(node) > Incarnation(1);
+        self.judge.incarnation(node.0) == Incarnation(1)
+            && reason.contains("was renewed")
+            && self.configurations().iter().any(is_later)
+    }
+
     fn start_anew(&mut self, node: NodeId, incarnation: Incarnation, observer: &mut dyn Observer<Node<S::Machine>>) {
         let both = &mut Both::of(&mut self.judge, observer);
         self.arena.inflict(node, u32::MAX, DiskFault::Replace, true, both);

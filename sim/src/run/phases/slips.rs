@@ -40,7 +40,8 @@ pub(in crate::run) struct Slips<M> {
     nodes: BTreeMap<u64, NodeSlips<M>>,
     /// The greatest age of a copy that the plan asks for. `None` if it needs no backups.
     age_max: Option<Nanos>,
-    impostors: BTreeSet<u64>,
+    /// The nodes whose folders the other members refuse.
+    pub impostors: BTreeSet<u64>,
 }
 
 #[derive(Clone, Debug)]

@@ -84,6 +84,10 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         gave_up: &squall_checkers::recoverability::GaveUp,
         observer: &mut dyn Observer<Node<S::Machine>>,
     ) {
+        if self.is_renewed_twice(NodeId(gave_up.node), &gave_up.reason) {
+            self.slips.impostors.insert(gave_up.node);
+            return;
+        }
         // If the arena does not show what disks have promised, only an anomaly in this boot is a valid reason.
         if let Err(violation) = gave_up.judge() {
             self.ended.get_or_insert(Ending::Violated(violation));
