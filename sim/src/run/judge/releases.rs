@@ -14,12 +14,15 @@ use super::{Judge, broken, position};
 use crate::arena::DriverLimits;
 
 impl Judge {
-    /// True if a node runs a release without snapshots again, after it was upgraded.
-    pub(in crate::run) fn has_gone_back_before_snapshots(&self, node: u64) -> bool {
+    /// True if a node runs the first release, which has no snapshots and repairs nobody.
+    pub(in crate::run) fn runs_first_release(&self, node: u64) -> bool {
         let boot = self.boots.get(position(node)).copied().unwrap_or_default();
-        let is_first_release =
-            |driver: DriverLimits| driver.older_kinds == KINDS_AT_FIRST && driver.is_older(position(node), boot);
-        boot > 1 && self.releases.driver.is_some_and(is_first_release)
+        self.releases.driver.is_some_and(|driver| driver.older_kinds == KINDS_AT_FIRST && driver.is_older(position(node), boot))
+    }
+
+    /// True if a node runs that release again, after it was upgraded.
+    pub(in crate::run) fn has_gone_back_before_snapshots(&self, node: u64) -> bool {
+        self.runs_first_release(node) && self.boots.get(position(node)).is_some_and(|boot| *boot > 1)
     }
 }
 

@@ -123,7 +123,8 @@ fn equal_ones<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>) -> Vec<No
     // A member with a damaged disk may halt. If it takes part, it must get from the others what it has lost.
     let must_mend = |node: &NodeId| {
         let takes_part = run.judge.cluster.get(node.0).is_some_and(|view| view.running) && !run.lost.contains_key(&node.0);
-        takes_part && members.contains(*node) && !run.is_left_behind(*node) && !run.faults.any_in_force()
+        let can_be_served = !run.is_left_behind(*node) && !run.judge.runs_first_release(leader.0);
+        takes_part && members.contains(*node) && can_be_served && !run.faults.any_in_force()
     };
     run.arena.node_ids().filter(|node| is_reached(node) && run.is_well(*node) || must_mend(node)).collect()
 }
