@@ -74,7 +74,7 @@ impl ShadowLog {
 
     /// Reads a disk that has gone back in time, and reports all its promises as new ones.
     pub fn read_anew(&mut self, disk: &Disk, report: &mut impl FnMut(Seen)) {
-        self.read_again(disk, &mut |_| {});
+        self.read_again(first_of_chain(disk), disk, &mut |_| {});
         self.report_change(&Self::new(self.node), report);
     }
 
@@ -91,7 +91,7 @@ impl ShadowLog {
                 self.go_on_to(file, disk, report);
             }
             Some(at) if changed_from >= at.reader.offset() => self.read_on(disk, report),
-            Some(_) => self.read_again(disk, report),
+            Some(_) => self.read_again(first_segment(disk), disk, report),
             None => self.go_on(0, disk, report),
         }
         self.look_for_stamps(disk);
@@ -147,11 +147,10 @@ impl ShadowLog {
     }
 
     /// Reads the image again, because it changed before the current position. Only the net change is reported.
-    fn read_again(&mut self, disk: &Disk, report: &mut impl FnMut(Seen)) {
+    fn read_again(&mut self, first: Option<SegmentId>, disk: &Disk, report: &mut impl FnMut(Seen)) {
         let (replacements, earlier) = (self.replacements.clone(), self.log.clone());
         let mut fresh = Self { replacements, earlier, ..Self::new(self.node) };
         // The entries before the first segment are purged, or were replaced.
-        let first = first_segment(disk);
         let before = first.map_or(0, |segment| segment.base.0 - 1);
         fresh.log = self.log.clone();
         fresh.log.truncate(usize::try_from(before).unwrap_or(usize::MAX));
@@ -298,6 +297,17 @@ fn first_segment(disk: &Disk) -> Option<SegmentId> {
     let segments = disk.promised_files().filter_map(|(file, _)| Some((SegmentId::parse(file)?, file)));
     let is_removed = |file: &FileName| disk.names().all(|name| name != file);
     segments.min_by_key(|(segment, file)| (is_removed(file), segment.unique)).map(|(segment, _)| segment)
+}
+
+/// The oldest segment from which the newest one descends without a gap. A power loss may have brought removed ones back, and
+/// no start has passed over them yet.
+fn first_of_chain(disk: &Disk) -> Option<SegmentId> {
+    let segments = || disk.promised_files().filter_map(|(file, content)| Some((SegmentId::parse(file)?, content)));
+    let before = |(later, content): &(SegmentId, &Content)| {
+        let previous = header_of(content).map(|header| header.previous).filter(|previous| *previous < later.unique)?;
+        segments().find(|(segment, _)| segment.unique == previous)
+    };
+    std::iter::successors(segments().max_by_key(|(segment, _)| segment.unique), before).last().map(|(segment, _)| segment)
 }
 
 fn header_of(segment: &Content) -> Option<FileHeader> {
