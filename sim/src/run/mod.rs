@@ -401,6 +401,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         if !self.judge.saved.is_empty() {
             self.look_at_snapshots();
         }
+        if self.options.checks && self.arena.now() >= self.judge.outages.due_ns {
+            self.judge_outage();
+        }
         self.fire_triggers(observer);
         if let Some(violation) = self.judge.violation.take().or_else(|| self.arena.violation()) {
             self.ended = Some(Ending::Violated(violation));

@@ -437,7 +437,7 @@ settings! {
     older_release {
         said: Range<u64> = Range::fixed(0), [];
         drawn: u64, [default, skip_serializing_if = "is_nothing"];
-        general: "(0, 4)";
+        general: "(0, 5)";
         draw(pick, engine): pick.setting("older_release", engine.older_release);
         say(older_release): Range::fixed(older_release);
         set(_config): { let _of_the_driver = older_release; };

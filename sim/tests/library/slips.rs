@@ -19,8 +19,8 @@ fn restored(cut_at: &str, is_free: bool, arena: ArenaKind) -> Judged {
             (when: At("4s"), until: "6s", what: Kill(Node(1))),
         ])"#
     );
-    let plan = Plan::draw("restored", &Scenario::parse("restored.ron", &text).unwrap(), 1);
-    judge(Arc::new(plan), &KvSubject, How { arena, ..How::default() }).unwrap()
+    let plan = Plan::draw("restored", &Scenario::parse("restored.ron", &text).expect("a valid scenario"), 1);
+    judge(Arc::new(plan), &KvSubject, How { arena, ..How::default() }).expect("valid settings")
 }
 
 #[test]

@@ -31,11 +31,8 @@ pub(in crate::run) struct Lurking {
 
 /// Faults.
 impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
-    /// Follows a step: looks for an outage if that is due, and begins the faults that have waited for its events.
+    /// Begins the faults that have waited for the events of a step.
     pub(in crate::run) fn fire_triggers(&mut self, observer: &mut dyn Observer<Node<S::Machine>>) {
-        if self.options.checks && self.arena.now() >= self.judge.outages.due_ns {
-            self.judge_outage();
-        }
         if self.judge.happened.is_empty() {
             return;
         }
