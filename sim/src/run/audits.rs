@@ -256,7 +256,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         let audit = |process: &Node<S::Machine>| {
             let core = process.core().filter(|_| !process.knows_older_release())?;
             let due = last.0.saturating_sub(self.plan.engine.trailing_entries).min(needed);
-            let due = core.kept_for_replicas().map_or(due, |kept| due.min(kept.0));
+            // A witness that was removed forgets its kind with this very purge, and with it what it had to keep.
+            let due = if self.is_witness(node) { due.min(core.kept_for_replicas()?.0) } else { due };
             let (head, due) = (core.log().head().index.0, due.min(core.durable_log().index.0));
             (head < due).then(|| format!("found the log purged up to index {head} beside a new snapshot, expected index {due}"))
         };
