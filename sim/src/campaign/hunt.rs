@@ -15,8 +15,17 @@ use crate::run::settings::SettingsError;
 use crate::run::subject::KvSubject;
 use crate::seeds::record::Record;
 
-/// Scenarios that are about one mutant only. They do not show how well general scenarios find that one.
-const ABOUT: [(Mutant, &str); 2] = [(Mutant::L01, "figure-8"), (Mutant::M01, "members/unfinished-changes")];
+/// Scenarios that script the case of a mutant, by the beginning of their names. They do not show how well general scenarios find it.
+const ABOUT: &[(&[Mutant], &[&str])] = &[
+    (&[Mutant::L01], &["figure-8"]),
+    (&[Mutant::M01], &["members/unfinished-changes"]),
+    (&[Mutant::L23, Mutant::L24, Mutant::I01, Mutant::I02, Mutant::I03, Mutant::I04, Mutant::I05, Mutant::I06], &["slips/"]),
+    (&[Mutant::L25], &["narrow-catch-up", "narrow-quorum"]),
+    (&[Mutant::H01], &["members/cold-successor"]),
+    (&[Mutant::M15], &["members/hung-voter"]),
+    (&[Mutant::W02], &["members/lost-site", "members/lone-witness"]),
+    (&[Mutant::S13], &["snapshots/refused-after-restart"]),
+];
 
 /// The target of a hunt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,7 +82,9 @@ pub struct Found {
 /// # Errors
 /// If the engine rejects a bundled scenario's settings.
 pub fn hunt(quarry: Quarry, budget: &Budget<'_>) -> Result<Hunted, SettingsError> {
-    let turns = Turns::of(quarry.base_seed, |name| !ABOUT.iter().any(|(bug, about)| quarry.bug == Some(*bug) && name == *about));
+    let scripts =
+        ABOUT.iter().filter(|(bugs, _)| quarry.bug.is_some_and(|bug| bugs.contains(&bug))).flat_map(|(_, names)| *names);
+    let turns = Turns::of(quarry.base_seed, |name| !scripts.clone().any(|script| name.starts_with(script)));
     let how = How { arena: quarry.arena, bug: quarry.bug, ..How::default() };
     let (began, mut cpu_ns_apart) = (cpu_ns(), 0);
     let mut hunted = Hunted { found: None, executions: 0, virtual_ns: 0, cpu_ns: 0 };

@@ -44,6 +44,7 @@ use squall_raft::node::request::Reply;
 use squall_raft::observation::{Observation, RoleKind};
 use squall_raft::process::{DiskOp, FileName};
 use squall_raft::store::format::SegmentId;
+use squall_raft::store::names::Owner;
 use squall_raft::store::snapshot::SnapshotHeader;
 use squall_raft::types::{Incarnation, LogId, NodeId};
 
@@ -557,7 +558,8 @@ impl Judge {
         if !is_read(what) {
             // An operation that fails does not show that the disk works.
             self.obligations.disk_ended(node, is_ok.then_some(at_ns));
-            if is_ok {
+            // The write of an identity file may pass one of the log that hangs.
+            if is_ok && what.synced_file().is_none_or(|file| Owner::of(file) != Owner::Identity) {
                 self.stability.wrote(at_ns, node);
             }
         }

@@ -131,6 +131,9 @@ fn equal_ones<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>) -> Vec<No
 
 /// A node that must be up to date, and whose log still lacks a payload. Its indexes and its state do not show that.
 pub(in crate::run) fn unmended<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>) -> Verdict {
+    if run.tenure.is_some_and(|tenure| run.judge.runs_first_release(tenure.leader)) {
+        return Ok(()); // That release repairs nobody.
+    }
     let lost = |process: &Node<S::Machine>| process.core()?.log().lost_behind(LogIndex(0));
     let found = equal_ones(run).into_iter().find_map(|node| Some((node, run.arena.with_process(node, lost)??)));
     found.map_or(Ok(()), |(node, id)| {
