@@ -28,10 +28,6 @@ impl Core {
 
     /// Returns whether the disks must be tested before this step.
     pub(super) fn needs_probe(&self, next: &Configuration) -> bool {
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::M15) {
-            return false;
-        }
         let members = self.membership();
         // A renewed voter has lost its disk, so the others are a quorum already.
         let is_renewed = |node: NodeId| next.contains(node) && next.incarnation(node) != members.incarnation(node);

@@ -160,8 +160,6 @@ impl Core {
         // The leader's word is not enough, because this disk may have lost what it had acknowledged. Only the leader makes entries of
         // its term, so a log that ends in one is equal to the leader's. Otherwise only its appends of this boot have shown that.
         let equal = if last.term == term { last.index } else { LogIndex(0) };
-        #[cfg(feature = "mutants")]
-        let equal = if self.config.bug == Some(crate::mutants::Mutant::L23) { equal.max(commit.min(last.index)) } else { equal };
         (follower.tail, follower.round) = (follower.tail.max(equal), asked.round.max(follower.round));
         let tail = follower.tail;
         self.follow_commit(commit, tail, out);

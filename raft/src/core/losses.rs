@@ -26,10 +26,6 @@ pub(super) struct Losses {
 impl Core {
     /// Returns whether a log that ends in `last` may lead, for all that this node knows beside its own log.
     pub(super) fn is_fit_to_lead(&self, last: LogId) -> bool {
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::I06) {
-            return true;
-        }
         last >= self.losses.floor && !(self.losses.may_not_found && last.index == LogIndex(0))
     }
 
@@ -96,10 +92,6 @@ impl Core {
     /// Returns whether this node may vote as the incarnation that is asked. A voter has the entry that began its incarnation,
     /// because it had to catch up before it got its vote. A folder without that entry is an earlier one.
     pub(super) fn may_vote_as(&self, asked: Incarnation) -> bool {
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::I03) {
-            return true;
-        }
         asked <= self.own_incarnation() || self.log.has_lost_members()
     }
 

@@ -115,10 +115,6 @@ impl Core {
 
     /// Offers followers another snapshot than the newest one, which cannot be read. The log must hold its last entry.
     pub(crate) const fn offer_snapshot(&mut self, last: LogId) {
-        #[cfg(feature = "mutants")]
-        if matches!(self.config.bug, Some(Mutant::S13)) {
-            return;
-        }
         self.snapshot = last;
     }
 

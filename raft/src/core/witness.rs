@@ -64,10 +64,6 @@ impl Core {
     /// unable to lead. A turn lasts for an election timeout: replicas that campaign together split the votes.
     #[cold]
     pub(super) fn leave_to_replica(&mut self, now: LocalTime, out: &mut impl Output) {
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::W01) {
-            return self.candidates(now, None).into_iter().for_each(|to| self.order_to_take_over(to, out));
-        }
         let span_ns = self.config.timing.election_timeout_min_ns;
         if !self.witness.ordered.is_some_and(|(_, at)| at.is_within_ns(span_ns, now)) {
             let before = self.witness.ordered.map(|(node, _)| node);

@@ -19,12 +19,10 @@ use crate::seeds::record::Record;
 const ABOUT: &[(&[Mutant], &[&str])] = &[
     (&[Mutant::L01], &["figure-8"]),
     (&[Mutant::M01], &["members/unfinished-changes"]),
-    (&[Mutant::L23, Mutant::L24, Mutant::I01, Mutant::I02, Mutant::I03, Mutant::I04, Mutant::I05, Mutant::I06], &["slips/"]),
+    (&[Mutant::L24, Mutant::I01, Mutant::I02, Mutant::I05], &["slips/"]),
     (&[Mutant::L25], &["narrow-catch-up", "narrow-quorum"]),
     (&[Mutant::H01], &["members/cold-successor"]),
-    (&[Mutant::M15], &["members/hung-voter"]),
     (&[Mutant::W02], &["members/lost-site", "members/lone-witness"]),
-    (&[Mutant::S13], &["snapshots/refused-after-restart"]),
 ];
 
 /// The target of a hunt.

@@ -134,8 +134,6 @@ impl Identity {
                 has_rival |= is_rival;
             }
         }
-        #[cfg(feature = "mutants")]
-        let has_rival = has_rival && context.config.bug != Some(crate::mutants::Mutant::I04);
         context.core.forbid_founding(has_rival);
     }
 }

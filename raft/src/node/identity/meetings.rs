@@ -313,8 +313,6 @@ impl Identity {
         let (node, tag) = (from.node, greeting.history.present().tag);
         let me = Peer { node: context.config.me.node, incarnation: context.core.own_incarnation() };
         let relation = founding::compare((me, &self.record.founding), (from, &greeting.founding));
-        #[cfg(feature = "mutants")]
-        let relation = if context.config.bug == Some(crate::mutants::Mutant::I04) { Relation::Same } else { relation };
         let members = context.core.membership();
         let present = members.contains(node).then(|| members.incarnation(node));
         let committed = context.core.members_at(context.core.commit_index()).incarnation(node);

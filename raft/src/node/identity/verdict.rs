@@ -34,11 +34,9 @@ pub(super) enum Verdict {
 impl Verdict {
     /// The verdict of a node with a mutant.
     pub const fn overlooked_by(self, bug: Option<crate::mutants::Mutant>) -> Self {
-        use crate::mutants::Mutant::{I01, I02, I03};
+        use crate::mutants::Mutant::{I01, I02};
         match (bug, self) {
-            (Some(I01), Self::Refused(Objection::OtherFolder))
-            | (Some(I02), Self::Refused(Objection::OlderCopy))
-            | (Some(I03), Self::Refused(Objection::Renewed | Objection::OtherFolder) | Self::MayLead) => Self::Counts,
+            (Some(I01), Self::Refused(Objection::OtherFolder)) | (Some(I02), Self::Refused(Objection::OlderCopy)) => Self::Counts,
             _ => self,
         }
     }
