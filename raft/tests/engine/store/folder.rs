@@ -161,7 +161,8 @@ fn a_folder_without_a_log_is_refused_unless_one_begins_here() {
         let event = wal.disk_done(op, disk.carry_out(&what), &mut out);
         let Some(StoreEvent::Failed(error)) = event else { panic!("found {event:?}, expected a refusal") };
         assert_eq!(error, StoreError::NoLog { cluster: ClusterId(7), me: ME.me });
-        assert!(error.to_string().contains("say `initialize`"), "{error}");
+        let text = error.to_string();
+        assert!(text.contains("`Change::renewed`") && !text.contains("initialize"), "{text}");
         assert_eq!((disk.contents(), out.len()), (before, 0));
     }
 }

@@ -274,6 +274,10 @@ mod tests {
         judge.took((2, 2), 1, 3, &heartbeat);
         assert_eq!(property(&judge), None, "nodes that read their disks heed nothing");
         judge.cluster.came_up(2, 0);
+        judge.took((2, 2), 2, 3, &heartbeat);
+        judge.took((2, 2), 1, 3, &heartbeat);
+        assert_eq!(property(&judge), None, "a start that has not greeted is not heard");
+        judge.admissions.admitted(2, 3, Some(heartbeat.envelope.boot));
         judge.took((3, 3), 2, 3, &heartbeat);
         let mut other = judge.clone();
         other.refused(3, 4, Refusal::JustStarted);
