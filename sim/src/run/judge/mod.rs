@@ -543,7 +543,10 @@ impl Judge {
             self.found(endless);
         }
         if !is_read(what) {
-            self.obligations.disk_began(node);
+            // A leader whose log waits for nothing has no reason to step down.
+            if !writes_identity(what) {
+                self.obligations.disk_began(node);
+            }
             if let Some(ops) = &mut self.disk_ops {
                 ops.push((node, what.clone()));
             }
@@ -556,10 +559,14 @@ impl Judge {
     fn disk_done(&mut self, (at_ns, number): (u64, u64), node: u64, what: &DiskOp, is_ok: bool, disk: &Disk) {
         self.compaction.disk_ended(node, what);
         if !is_read(what) {
+            if writes_identity(what) {
+                // It counts only now, because the log may have waited for it.
+                self.obligations.disk_began(node);
+            }
             // An operation that fails does not show that the disk works.
             self.obligations.disk_ended(node, is_ok.then_some(at_ns));
             // The write of an identity file may pass one of the log that hangs.
-            if is_ok && what.synced_file().is_none_or(|file| Owner::of(file) != Owner::Identity) {
+            if is_ok && !writes_identity(what) {
                 self.stability.wrote(at_ns, node);
             }
         }
@@ -578,6 +585,10 @@ impl Judge {
     fn is_zeroing(&self, node: u64, what: &DiskOp) -> bool {
         matches!(what, DiskOp::Sync { .. }) && self.cluster.get(node).is_some_and(|view| view.running)
     }
+}
+
+fn writes_identity(what: &DiskOp) -> bool {
+    what.synced_file().is_some_and(|file| Owner::of(file) == Owner::Identity)
 }
 
 /// True if only such an order has this answer.
