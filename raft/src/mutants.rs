@@ -106,6 +106,11 @@ mutants! {
     R06 = "a lease does not allow for clocks that differ",
     R07 = "a leader keeps its lease while it hands over",
     R08 = "a voter that restarts forgets that a leader may rely on it",
+    T01 = "the driver throws away what is left of a frame after a read",
+    T02 = "the driver reports a sync as done before it is",
+    T03 = "the driver sends the last batch again after a reconnect",
+    T04 = "the driver's backlog for a peer has no bound",
+    T05 = "a half-open breaker of the driver never closes",
     L24 = "a leader never forgets what a follower has acknowledged, even if the follower has lost it",
     L25 = "a leader repeats appends whenever a heartbeat has overtaken them",
     I01 = "a member with an emptied folder counts as before",
@@ -113,11 +118,6 @@ mutants! {
     I05 = "a folder takes its first members from the settings at each start",
     H01 = "a leader refuses commands for the whole time limit of a handover, however far behind its successor is",
     W02 = "a witness purges entries that only one replica has",
-    T01 = "the driver throws away what is left of a frame after a read",
-    T02 = "the driver reports a sync as done before it is",
-    T03 = "the driver sends the last batch again after a reconnect",
-    T04 = "the driver's backlog for a peer has no bound",
-    T05 = "a half-open breaker of the driver never closes",
 }
 
 impl Mutant {
