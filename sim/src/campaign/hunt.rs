@@ -13,17 +13,14 @@ use super::turns::Turns;
 use crate::arena::ArenaKind;
 use crate::run::settings::SettingsError;
 use crate::run::subject::KvSubject;
+use crate::scenario::{Source, bundled};
 use crate::seeds::record::Record;
 
-/// Scenarios that script the case of a mutant, by the beginning of their names. They do not show how well general scenarios find it.
-const ABOUT: &[(&[Mutant], &[&str])] = &[
-    (&[Mutant::L01], &["figure-8"]),
-    (&[Mutant::M01], &["members/unfinished-changes"]),
-    (&[Mutant::L24, Mutant::I01, Mutant::I02, Mutant::I05], &["slips/"]),
-    (&[Mutant::L25], &["narrow-catch-up", "narrow-quorum"]),
-    (&[Mutant::H01], &["members/cold-successor"]),
-    (&[Mutant::W02], &["members/lost-site", "members/lone-witness"]),
-];
+/// Scenarios that are about one mutant only. They do not show how well general scenarios find that one.
+const ABOUT: [(Mutant, &str); 2] = [(Mutant::L01, "figure-8"), (Mutant::M01, "members/unfinished-changes")];
+
+/// Faults of a release. Several scenarios script their cases, so only those with `swarm: true` hunt them.
+const RELEASED: [Mutant; 7] = [Mutant::L24, Mutant::L25, Mutant::I01, Mutant::I02, Mutant::I05, Mutant::H01, Mutant::W02];
 
 /// The target of a hunt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,9 +77,13 @@ pub struct Found {
 /// # Errors
 /// If the engine rejects a bundled scenario's settings.
 pub fn hunt(quarry: Quarry, budget: &Budget<'_>) -> Result<Hunted, SettingsError> {
-    let scripts =
-        ABOUT.iter().filter(|(bugs, _)| quarry.bug.is_some_and(|bug| bugs.contains(&bug))).flat_map(|(_, names)| *names);
-    let turns = Turns::of(quarry.base_seed, |name| !scripts.clone().any(|script| name.starts_with(script)));
+    let is_released = quarry.bug.is_some_and(|bug| RELEASED.contains(&bug));
+    let is_script = |source: &Source| {
+        let is_about = ABOUT.iter().any(|(bug, about)| quarry.bug == Some(*bug) && source.name == *about);
+        is_about || is_released && !source.scenario().is_ok_and(|scenario| scenario.swarm)
+    };
+    let scripts: Vec<Source> = bundled().into_iter().filter(is_script).collect();
+    let turns = Turns::of(quarry.base_seed, |name| scripts.iter().all(|script| script.name != name));
     let how = How { arena: quarry.arena, bug: quarry.bug, ..How::default() };
     let (began, mut cpu_ns_apart) = (cpu_ns(), 0);
     let mut hunted = Hunted { found: None, executions: 0, virtual_ns: 0, cpu_ns: 0 };
