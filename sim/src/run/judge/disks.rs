@@ -214,6 +214,11 @@ impl Disks {
         !self.went_wrong(node) && !self.was_damaged(node)
     }
 
+    /// Returns whether a write has ever gone to a wrong place.
+    pub fn wrote_astray(&self, node: u64) -> bool {
+        self.nodes.get(position(node)).is_some_and(|notes| notes.wrote_astray)
+    }
+
     /// Returns whether the media may ever have lacked promised data.
     pub fn was_damaged(&self, node: u64) -> bool {
         self.nodes.get(position(node)).is_some_and(|notes| notes.wrote_astray || notes.was_broken)

@@ -207,7 +207,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     fn tell_clients_of_leader(&mut self) {
         let Some(leader) = self.tenure.map(|tenure| NodeId(tenure.leader)) else { return };
         let members = self.members_of(leader);
-        if !self.asked.iter().any(|node| *node == leader || members.contains(*node)) {
+        // The followers of an older leader may send their readers to it.
+        let takes_reads = self.plan.engine.follower_reads && self.may_run_older_release(leader);
+        if !self.asked.iter().any(|node| *node == leader || members.contains(*node) && !takes_reads) {
             self.asked.push(leader);
             self.asked.sort_unstable();
         }

@@ -232,7 +232,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     }
 
     /// Members of older releases neither greet nor judge greetings.
-    fn may_run_older_release(&self, node: NodeId) -> bool {
+    pub(super) fn may_run_older_release(&self, node: NodeId) -> bool {
         A::HAS_CLUSTER_CLIENT && node.0 <= self.plan.engine.older_nodes
     }
 
