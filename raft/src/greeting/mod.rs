@@ -80,8 +80,8 @@ pub(crate) enum Founding {
     Proposed(Configuration),
     /// The cluster began with these members.
     Founded(Configuration),
-    /// An older release founded the cluster. These are its present members.
-    Unknown(Configuration),
+    /// An older release founded the cluster. These are its present members, and the first ones by this node's settings.
+    Unknown { members: Configuration, first: Configuration },
 }
 
 /// A member's conclusion about one start of another member.
@@ -171,7 +171,7 @@ impl Founding {
         match self {
             Self::Proposed(members) => to.number(0).members(members),
             Self::Founded(members) => to.number(1).members(members),
-            Self::Unknown(members) => to.number(2).members(members),
+            Self::Unknown { members, first } => to.number(2).members(members).members(first),
         };
     }
 
@@ -179,7 +179,7 @@ impl Founding {
         match (from.number()?, from.members()?) {
             (0, members) => Some(Self::Proposed(members)),
             (1, members) => Some(Self::Founded(members)),
-            (2, members) => Some(Self::Unknown(members)),
+            (2, members) => Some(Self::Unknown { members, first: from.members()? }),
             _ => None,
         }
     }

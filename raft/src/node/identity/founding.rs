@@ -34,16 +34,21 @@ pub(super) fn compare<'a>((me, mine): (Peer, &Founding), (other, theirs): (Peer,
         (Proposed(_), Founded(first)) => Relation::Learns(first),
         (Proposed(ours) | Founded(ours), Proposed(first)) if ours != first => Relation::Undecided,
         (Founded(ours), Founded(first)) if ours != first => Relation::Apart,
-        (Founded(first), Unknown(members)) if is_founder(me, first) && !is_original(me.node, members) => Relation::Apart,
-        (Unknown(members), Founded(first)) if is_founder(other, first) => {
-            if is_original(other.node, members) {
-                Relation::Learns(first)
-            } else {
-                Relation::Apart
-            }
+        (Founded(ours), Unknown { members, first }) if excludes((other, members, first), (me, ours)) => Relation::Apart,
+        (Unknown { members, first }, Founded(theirs)) if excludes((me, members, first), (other, theirs)) => Relation::Apart,
+        (Unknown { members, first }, Founded(theirs))
+            if first == theirs || is_founder(other, theirs) && is_original(other.node, members) =>
+        {
+            Relation::Learns(theirs)
         }
-        (Proposed(_) | Founded(_) | Unknown(_), _) => Relation::Same,
+        (Proposed(_) | Founded(_) | Unknown { .. }, _) => Relation::Same,
     }
+}
+
+/// Returns whether a founder by an older release shows that another founder is of a second cluster. Its settings alone may have been
+/// edited, and its members alone may lack a founder that was removed, so both must speak against the other one.
+fn excludes((older, members, first): (Peer, &Configuration, &Configuration), (other, theirs): (Peer, &Configuration)) -> bool {
+    is_founder(older, first) && is_founder(other, theirs) && first != theirs && !is_original(other.node, members)
 }
 
 /// Returns whether a node claims to be one of the first members.
@@ -59,7 +64,7 @@ fn is_original(node: NodeId, members: &Configuration) -> bool {
 /// Returns whether another node shows that a second cluster would arise if the members that this node proposes founded one.
 fn is_rival(proposed: &Configuration, other: NodeId, theirs: &Founding) -> bool {
     match theirs {
-        Founding::Unknown(members) => members.voters() != proposed.voters(),
+        Founding::Unknown { members, .. } => members.voters() != proposed.voters(),
         // Its list could elect a leader without any node that may agree with this one.
         Founding::Proposed(first) => {
             let theirs: Vec<NodeId> =
@@ -81,16 +86,16 @@ impl Identity {
                     Some(contact.node) == core.leader() && matches!(theirs, Some(Founding::Proposed(_)))
                 };
                 let is_known = matches!(core.role(), Role::Leader(_)) || self.contacts.iter().any(agrees);
-                let members = if is_known { first.clone() } else { core.membership().clone() };
-                self.record.founding = if is_known { Founding::Founded(members) } else { Founding::Unknown(members) };
+                let (members, first) = (core.membership().clone(), first.clone());
+                self.record.founding = if is_known { Founding::Founded(first) } else { Founding::Unknown { members, first } };
                 self.files.is_behind = true;
                 true
             }
-            Founding::Unknown(members) if members != core.membership() => {
+            Founding::Unknown { members, .. } if members != core.membership() => {
                 *members = core.membership().clone();
                 true
             }
-            Founding::Proposed(_) | Founding::Founded(_) | Founding::Unknown(_) => false,
+            Founding::Proposed(_) | Founding::Founded(_) | Founding::Unknown { .. } => false,
         }
     }
 

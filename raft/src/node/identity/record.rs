@@ -95,7 +95,11 @@ impl Record {
             // Settings may have been edited since the members changed, so only those of an unchanged cluster tell its founding.
             let changes = |(_, payload): (_, View<&Payload>)| matches!(payload, View::Ready(Payload::Configuration(_)));
             let has_changed = log.head().index > LogIndex(0) || log.has_lost_members() || log.iter().any(changes);
-            let founding = if has_changed { Founding::Unknown(first.clone()) } else { Founding::Proposed(first.clone()) };
+            let founding = if has_changed {
+                Founding::Unknown { members: first.clone(), first: first.clone() }
+            } else {
+                Founding::Proposed(first.clone())
+            };
             Self { generation, owner, history, batches, first, founding, refused: None, known: Vec::new() }
         });
         if matches!(record.founding, Founding::Proposed(_)) {
@@ -105,7 +109,7 @@ impl Record {
             record.founding = match (is_empty, record.first.contains(config.me.node)) {
                 (true, _) => Founding::Proposed(record.first.clone()),
                 (false, true) => Founding::Founded(record.first.clone()),
-                (false, false) => Founding::Unknown(record.first.clone()),
+                (false, false) => Founding::Unknown { members: record.first.clone(), first: record.first.clone() },
             };
         }
         #[cfg(feature = "mutants")]

@@ -62,6 +62,25 @@ fn two_foundings_never_mix() {
     }
 }
 
+/// The others have changed members in their logs when they are upgraded, so they cannot tell the founding.
+#[test]
+fn a_founder_that_has_missed_its_removal_returns_to_an_upgraded_cluster() {
+    let mut cluster = Cluster::new(3);
+    cluster.stop(2);
+    cluster.ask(0, Request::Change(Change::default().without(NodeId(3))));
+    assert!(cluster.write(0, "b"));
+    (0..2).for_each(|at| cluster.stop(at));
+    for at in 0..2 {
+        let files = of_older_release(cluster.member(at).files.clone());
+        cluster.start_with(at, files);
+    }
+    cluster.pass(2_000);
+    cluster.ask(cluster.leader().expect("a leader"), Request::Change(Change::default().voter(NodeId(3))));
+    cluster.start(2);
+    cluster.pass(2_000);
+    assert_eq!(cluster.group.told(2), b"ab");
+}
+
 #[test]
 fn a_folder_keeps_its_first_members() {
     let mut cluster = Cluster::new(3);
