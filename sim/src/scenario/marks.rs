@@ -191,7 +191,15 @@ impl Mark {
             Self::PowerLostAtDiskOperation => &[Capability::DiskOps],
             Self::TornSectorWithGarbage => &[Capability::PowerLoss],
             Self::SnapshotDropped => {
-                &[Capability::DiskErrors, Capability::FullDisk, Capability::BitRot, Capability::RotAt, Capability::Misdirection]
+                // A database may refuse the snapshot that its node asks for after a restart.
+                &[
+                    Capability::DiskErrors,
+                    Capability::FullDisk,
+                    Capability::BitRot,
+                    Capability::RotAt,
+                    Capability::Misdirection,
+                    Capability::Kill,
+                ]
             }
             Self::FsyncLied => &[Capability::LyingFsync],
             Self::PromiseBroken => &[Capability::LyingFsync, Capability::DiskErrors, Capability::Misdirection],
