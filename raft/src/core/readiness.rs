@@ -1,4 +1,4 @@
-//! Whether a follower could answer clients at once if it led: it has stored and applied what its leader had a moment ago.
+//! A follower is ready to lead if it has stored and applied what its leader had a moment ago. It can then answer clients at once.
 //!
 //! The leader sees what a follower has stored, but must ask what it has applied. The question is a heartbeat outside of any
 //! replication session. The follower answers it when it has applied the heartbeat's commit index. A follower of an older release

@@ -12,7 +12,7 @@ use crate::scenario::Event;
 use crate::world::WorldEvent;
 
 /// The step that an event of the arena is, with its node.
-#[inline(always)] // Who reports an event knows its kind, so a single arm remains.
+#[inline(always)] // The caller knows the kind of the event, so a single arm remains.
 pub(in crate::run) fn step<M: StateMachine>(event: &WorldEvent<'_, Node<M>>) -> Option<(Event, u64)> {
     match event {
         WorldEvent::Sent { from, message, .. } if matches!(message.body, Body::Snapshot { .. }) => {
