@@ -464,8 +464,10 @@ impl Core {
         };
         if asked.term <= self.hard.term && self.has_removed(asked.from.node) && self.log.holds(*last) {
             let limits = &self.config.limits;
-            // A node that has never been a member gets no entries.
-            let end = self.members.last_with(asked.from.node).map_or(LogIndex(0), |_| self.members.since);
+            // A node that has never been a member gets no entries. Nor does one that the leader still replicates to, because its
+            // progress would not know of these.
+            let was_member = self.members.last_with(asked.from.node).is_some() && leader.progress(asked.from.node).is_none();
+            let end = if was_member { self.members.since } else { LogIndex(0) };
             let missed = self.log.run(last.index.next(), end, limits.append_bytes_max);
             let entries: Entries = missed.take(limits.append_entries_max as usize).collect();
             let body = Body::Append { prev: *last, entries, commit: self.commit };

@@ -80,7 +80,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     /// Nodes with the same entry know the same members there. A node with wrong ones does harm only in a rare partition.
     fn audit_members(&mut self, node: NodeId) {
         let own = |process: &Node<S::Machine>| {
-            let core = knowing_members(process)?;
+            // Before its first entry, a node has only the members of its settings, and an operator may have edited those.
+            let core = knowing_members(process).filter(|core| core.log().last().index > LogIndex(0))?;
             Some((core.log().last(), core.membership().clone()))
         };
         let Some((last, members)) = self.arena.with_process(node, own).flatten() else { return };
@@ -116,7 +117,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             now,
             incarnation: self.judge.incarnation(node.0),
             timeout_ns: self.plan.engine.election_timeout.high.0,
-            is_witness: node.0 > settings::replicas(&self.plan),
+            is_witness: self.is_witness(node) && !self.has_edited_members(node),
             check_quorum: self.plan.engine.check_quorum,
             heartbeat_ns: self.plan.engine.heartbeat.0,
             disk_stall_ns: self.plan.engine.disk_stall.0,

@@ -98,7 +98,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         outside_atlas: bool,
         observer: &mut dyn Observer<Node<S::Machine>>,
     ) {
-        let allowed = self.allows(node, &what, outside_atlas);
+        let allowed = self.allows(node, &what, outside_atlas) && (outside_atlas || self.admit_beside_slips(NodeId(node), &what));
         let both = &mut Both::of(&mut self.judge, observer);
         let dealt = self.arena.inflict(NodeId(node), fault, what, allowed, both);
         if allowed && matches!(what, DiskFault::Misdirect { writes: 1.., .. }) {

@@ -58,11 +58,14 @@ struct NodeSlips<M> {
     missed: u64,
     /// True while its settings name other first members.
     is_edited: bool,
+    /// True if a fault may keep it from reading its identity files.
+    may_forget: bool,
 }
 
 impl<M> Default for NodeSlips<M> {
     fn default() -> Self {
-        Self { backups: VecDeque::new(), waiting: Vec::new(), original: None, lost_batch: 0, missed: 0, is_edited: false }
+        let (backups, waiting) = Default::default();
+        Self { backups, waiting, original: None, lost_batch: 0, missed: 0, is_edited: false, may_forget: false }
     }
 }
 
@@ -145,6 +148,21 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     pub(in crate::run) fn has_slipped(&self, node: NodeId) -> bool {
         let misses = |slips: &NodeSlips<S::Machine>| slips.missed > 0 && self.last_on_disk(node) < slips.missed;
         self.slips.impostors.contains(&node.0) || self.slips.nodes.get(&node.0).is_some_and(misses)
+    }
+
+    /// True if an operator has given a node other first members.
+    pub(in crate::run) fn has_edited_members(&self, node: NodeId) -> bool {
+        self.slips.nodes.get(&node.0).is_some_and(|slips| slips.is_edited)
+    }
+
+    /// Returns whether a disk fault may hit a node beside its slips, and notes it. A node that can read neither of its identity
+    /// files has only its settings, so nobody could notice that these were edited.
+    pub(super) fn admit_beside_slips(&mut self, node: NodeId, fault: &DiskFault) -> bool {
+        let hides_files = matches!(fault, DiskFault::Misdirect { .. } | DiskFault::Rot { .. })
+            || matches!(fault, DiskFault::Errors { on, .. } if on.read);
+        let slips = self.slips.of(node);
+        slips.may_forget |= hides_files && !slips.is_edited;
+        !(hides_files && slips.is_edited)
     }
 
     fn entries_on_disk(&self, node: NodeId) -> Vec<LogId> {
@@ -297,7 +315,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         let is_allowed = if self.slips.impostors.contains(&node.0) {
             !holds_quorum(&first, &[node])
         } else {
-            !self.is_damaged(node) && self.last_on_disk(node) > 0
+            !self.is_damaged(node) && self.last_on_disk(node) > 0 && !self.slips.of(node).may_forget
         };
         if is_allowed || is_free {
             self.arena.reconfigure(node, |config| config.raft.membership = first, &mut Both::of(&mut self.judge, observer));
