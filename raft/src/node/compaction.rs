@@ -53,7 +53,8 @@ impl<S: StateMachine> Node<S> {
         let Some(Running { core, snapshots, .. }) = self.running() else { return LogIndex(0) };
         let usual = LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries));
         let usual = core.kept_for_replicas().map_or(usual, |kept| usual.min(kept));
-        if self.has_member_among(&self.lacking.snapshots) {
+        let awaits_next = self.running().is_some_and(|running| running.purges_later(&self.store, last.index));
+        if self.has_member_among(&self.lacking.snapshots) || awaits_next {
             LogIndex(0)
         } else if snapshots.room() == Room::Short || core.log().is_damaged() && !core.is_witness() {
             last.index // The snapshot covers entries that are damaged here.

@@ -9,6 +9,7 @@ use super::Running;
 use super::reserve::Room;
 use crate::applier::StateMachine;
 use crate::store::wal::Wal;
+use crate::types::LogIndex;
 
 impl<S: StateMachine> Running<S> {
     /// Plans the room for the next snapshot. If the disk is short of room, plans the snapshot that frees the next segment.
@@ -19,6 +20,13 @@ impl<S: StateMachine> Running<S> {
         if snapshots.room() == Room::Short && !snapshots.is_taking() && !snapshots.is_trying_room() {
             snapshots.schedule.free_a_segment(store);
         }
+    }
+
+    /// Returns whether a snapshot up to `last` should leave the purge to the next snapshot. A start knows no commits yet, so its
+    /// first snapshot may free next to nothing. The record of that purge could take the last room for a segment.
+    pub(super) fn purges_later(&self, store: &Wal, last: LogIndex) -> bool {
+        let is_waiting = self.snapshots.room() == Room::Short && self.core.leader().is_none() && !self.core.log().is_damaged();
+        is_waiting && store.segments_up_to(last) <= 1 && store.segment_end_behind(last).is_some()
     }
 
     /// Returns whether the log must wait before it begins a segment. It waits only for work that needs no further write of the log.

@@ -263,6 +263,11 @@ impl Wal {
         if let WalState::Open(log) = &self.state { log.purged_segments() } else { 0 }
     }
 
+    /// Number of segments that a purge up to an index would free.
+    pub(crate) fn segments_up_to(&self, index: LogIndex) -> usize {
+        if let WalState::Open(log) = &self.state { log.closed.purged(index) } else { 0 }
+    }
+
     /// The last index of the first full segment that reaches beyond an index.
     pub(crate) fn segment_end_behind(&self, index: LogIndex) -> Option<LogIndex> {
         if let WalState::Open(log) = &self.state { log.closed.end_behind(index) } else { None }

@@ -211,7 +211,9 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
         }
         match halt {
             None => Ok(()),
-            Some(reason) if !self.may_halt && self.full_until_boot < Some(self.boots) => Err(format!("halts: {reason}")),
+            Some(reason) if !self.may_halt && self.full_until_boot < Some(self.boots) => {
+                Err(self.node.store_error().map_or_else(|| format!("halts: {reason}"), |error| format!("halts: {error}")))
+            }
             Some(_) => {
                 let loses_power = self.draw(2) == 0;
                 self.restart(loses_power);
