@@ -169,10 +169,12 @@ impl Opening {
         let mut found = std::mem::take(&mut self.found);
         let is_incomplete = self.lengths.iter().any(|len| len.is_none_or(|len| len == 0));
         found.is_damaged |= is_incomplete && found.record.is_some();
+        // A file that could not be read may be readable at the next start, and must not win against this record then.
+        let writes_both = is_incomplete || found.record.is_none();
         let mut record = make(found, &self.recovered);
         self.rest.extend((0..2).filter(|which| self.lengths[*which].is_none()).map(|which| DiskOp::Create { file: name(which) }));
-        if is_incomplete {
-            // Both files take their room now, because the disk may be full later.
+        if writes_both {
+            // New files take their room now, because the disk may be full later.
             self.rest.push_back(self.files.next_write(&mut record));
             self.files.turn();
         }

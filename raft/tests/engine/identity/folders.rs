@@ -181,6 +181,23 @@ fn damaged_or_missing_identity_files_are_no_slip() {
     }
 }
 
+/// A disk may read from a wrong place once. The start then takes a new folder number, and the old one must not return.
+#[test]
+fn identity_files_that_one_start_cannot_read_are_no_slip() {
+    let mut cluster = Cluster::new(3);
+    cluster.start(2);
+    let flip = |cluster: &mut Cluster, file: &str| cluster.member(2).files.get_mut(&file.into()).unwrap()[20] ^= 1;
+    let files = ["identity-a", "identity-b"];
+    files.into_iter().for_each(|file| flip(&mut cluster, file));
+    let unreadable = cluster.member(2).files.clone();
+    cluster.start(2);
+    for file in files {
+        assert_ne!(cluster.member(2).files[&file.into()], unreadable[&file.into()], "{file} would be readable again");
+    }
+    cluster.start(2);
+    cluster.assert_third_counts();
+}
+
 #[test]
 fn a_member_may_be_removed_emptied_and_added_again() {
     let mut cluster = Cluster::new(3);
