@@ -256,6 +256,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         let needed = self.needed_behind(node).map_or(u64::MAX, |needed| needed.0);
         let audit = |process: &Node<S::Machine>| {
             let core = process.core().filter(|_| !process.knows_older_release())?;
+            if process.may_lack_room() && core.leader().is_none() {
+                return None; // It may keep the last room of its disk for a later purge, which frees more.
+            }
             let due = last.0.saturating_sub(self.plan.engine.trailing_entries).min(needed);
             // A witness that was removed forgets its kind with this very purge, and with it what it had to keep.
             let due = if self.is_witness(node) { due.min(core.kept_for_replicas()?.0) } else { due };

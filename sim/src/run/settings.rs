@@ -4,6 +4,7 @@
 
 use squall_raft::config::{Config, ConfigError, PRIORITY_MAX};
 use squall_raft::membership::{Configuration, ConfigurationError};
+use squall_raft::server::codec::KINDS_WITH_WITNESSES;
 use squall_raft::types::{ClusterId, NodeId};
 
 use crate::arena::{DriverLimits, NotBuilt, OLDER_KINDS};
@@ -89,11 +90,13 @@ pub fn world(plan: &Plan) -> Settings {
 pub fn driver(plan: &Plan) -> DriverLimits {
     let count = |max: u64| usize::try_from(max).unwrap_or(usize::MAX);
     let engine = &plan.engine;
+    let older_kinds = OLDER_KINDS[count(engine.older_release).min(OLDER_KINDS.len() - 1)];
     DriverLimits {
         peer_messages_max: count(engine.peer_messages_max),
         batch_requests_max: count(engine.batch_requests_max),
         older_nodes: count(engine.older_nodes),
-        older_kinds: OLDER_KINDS[count(engine.older_release).min(OLDER_KINDS.len() - 1)],
+        // No release can found a cluster with witnesses unless it knows them.
+        older_kinds: if engine.witnesses > 0 { older_kinds.max(KINDS_WITH_WITNESSES) } else { older_kinds },
         older_again: engine.older_again,
         is_tight: engine.tight_driver,
     }

@@ -33,17 +33,19 @@ pub(in crate::run) struct Releases {
     driver: Option<DriverLimits>,
     /// A node and an older member, both in their present boots.
     heard: BTreeSet<(u64, u64)>,
+    /// True once the members have changed. Nothing counts as heard from then on.
+    has_regrouped: bool,
 }
 
 impl Releases {
     pub fn of(driver: DriverLimits) -> Self {
-        Self { driver: (driver.older_nodes > 0).then_some(driver), heard: BTreeSet::new() }
+        Self { driver: (driver.older_nodes > 0).then_some(driver), ..Self::default() }
     }
 
     /// Notes a message that a node takes from the present boot of another one.
     #[inline]
     pub(super) fn took(&mut self, node: u64, from: u64, boot: u64) {
-        if self.driver.is_some_and(|driver| driver.is_older(position(from), boot)) {
+        if !self.has_regrouped && self.driver.is_some_and(|driver| driver.is_older(position(from), boot)) {
             self.heard.insert((node, from));
         }
     }
@@ -61,7 +63,7 @@ impl Releases {
                 return None;
             }
             Observation::MembersChanged { .. } => {
-                *self = Self::default();
+                (self.heard, self.has_regrouped) = (BTreeSet::new(), true);
                 return None;
             }
             _ => return None,
