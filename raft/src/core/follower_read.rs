@@ -102,9 +102,10 @@ impl Core {
         self.send(leader, 0, 0, Body::RequestReadIndex { number: self.asked.number }, IoId::NOTHING, out);
     }
 
-    /// Repeats a question that may be lost. The leader has just been heard.
+    /// Repeats a question that may be lost. The leader has just been heard. The reads of another leadership are refused instead.
     pub(super) fn repeat_question(&mut self, now: LocalTime, leader: NodeId, out: &mut impl Output) {
-        if !self.asked.reads.is_empty() && !self.asked.at.is_within_ns(self.config.timing.heartbeat_interval_ns, now) {
+        let is_open = !self.asked.reads.is_empty() && self.asked.of == (self.hard.term, leader);
+        if is_open && !self.asked.at.is_within_ns(self.config.timing.heartbeat_interval_ns, now) {
             self.send_question(now, leader, out);
         }
     }

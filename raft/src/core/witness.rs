@@ -17,6 +17,7 @@
 
 use super::role::Role;
 use super::{Core, Output, quorum};
+use crate::membership::Configuration;
 use crate::message::Envelope;
 use crate::types::{LocalTime, LogIndex, NodeId};
 
@@ -79,7 +80,15 @@ impl Core {
     /// The last entry that this leader knows to be on a replica of every quorum.
     #[inline]
     pub(super) fn replicated_without_witnesses(&self) -> LogIndex {
-        let (Role::Leader(leader), members) = (&self.role, self.membership()) else { return LogIndex(0) };
+        let (since, members) = self.present_members();
+        let replicated = self.replicated_among(members);
+        // A change that is not committed may be lost with this leader.
+        if since > self.commit { replicated.min(self.replicated_among(self.members_at(self.commit))) } else { replicated }
+    }
+
+    #[inline]
+    fn replicated_among(&self, members: &Configuration) -> LogIndex {
+        let Role::Leader(leader) = &self.role else { return LogIndex(0) };
         if !members.has_witnesses() {
             return self.commit;
         }
