@@ -228,6 +228,10 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             }
             self.wait(100_000_000);
         }
+        // A node that was started with a damaged disk may have halted meanwhile.
+        if self.hosts.iter().any(|host| lock(&host.server).as_ref().is_none_or(|server| server.halted().is_some())) {
+            return;
+        }
         if let Some(at) = open(&self.gateways) {
             let (node, count) = (self.hosts[at].id, unanswered(&self.gateways[at]));
             let found = format!("node {node} leaves {count} requests without an answer, though nothing is in its way");

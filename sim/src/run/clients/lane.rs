@@ -283,6 +283,8 @@ impl<S: Subject> Lane<S> {
             Reply::Refused(Refused::TooLarge) => self.finish(Outcome::Fail, shared, context),
             // Only the answer to the latest attempt decides the next step.
             Reply::Refused(why) if is_latest => self.on_refused(why, shared, context),
+            // A node outside of the healthy quorum may forward each attempt, and never learn an outcome.
+            Reply::Unknown if is_latest && !context.nodes.contains(&shared.believed_leader) => self.on_timeout(shared, context),
             Reply::Unknown if is_latest => self.retry(shared, context),
             // An outdated answer, or one to an operator's order to campaign, which no client waits for.
             // Clients ask for nothing that has another answer.

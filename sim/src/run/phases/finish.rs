@@ -125,7 +125,8 @@ fn equal_ones<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>) -> Vec<No
         let takes_part = run.judge.cluster.get(node.0).is_some_and(|view| view.running) && !run.lost.contains_key(&node.0);
         // Only a snapshot replaces a segment that a misdirected write has left with a hole.
         let is_beyond_repair = run.plan.engine.refused_snapshots_ppm == 1_000_000 && run.judge.disks.wrote_astray(node.0);
-        let can_be_served = !is_beyond_repair && !run.is_left_behind(*node) && !run.judge.runs_first_release(leader.0);
+        let knows_repairs = !run.judge.runs_first_release(leader.0) && !run.judge.runs_first_release(node.0);
+        let can_be_served = !is_beyond_repair && knows_repairs;
         takes_part && members.contains(*node) && can_be_served && !run.faults.any_in_force()
     };
     run.arena.node_ids().filter(|node| is_reached(node) && run.is_well(*node) || must_mend(node)).collect()

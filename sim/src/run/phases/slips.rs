@@ -263,7 +263,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         folder.disk.lose_unsynced();
         let batches = Tail::of(&folder.disk).map_or(0, |tail| tail.number());
         let is_noticed = self.others_remember(node, |(known, _)| known > batches + 1);
-        let is_allowed = is_free || is_noticed && !holds_quorum(&folder.members, &[node]) && self.survives_damage(node);
+        // A folder without entries takes its members from the settings, and edited ones may make the node a quorum.
+        let may_be_quorum = holds_quorum(&folder.members, &[node]) || self.has_edited_members(node);
+        let is_allowed = is_free || is_noticed && !may_be_quorum && self.survives_damage(node);
         if is_allowed {
             self.put_folder(node, folder, true);
         }
