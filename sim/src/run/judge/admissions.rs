@@ -9,7 +9,7 @@ use squall_raft::types::BootNumber;
 
 /// The starts that each node hears.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Admissions {
+pub(in crate::run) struct Admissions {
     /// By a node and another one.
     heard: BTreeMap<(u64, u64), BootNumber>,
     /// The `boot` in the messages of each node's present start.
@@ -49,6 +49,12 @@ impl Admissions {
     /// Returns whether a message comes from its sender's present start.
     pub fn is_of_present_start(&self, from: u64, message: &Message) -> bool {
         self.present.get(&from) == Some(&message.envelope.boot)
+    }
+
+    /// Returns whether a node has started anew, and nobody hears that start yet.
+    pub fn is_unheard(&self, node: u64) -> bool {
+        let mut tags = self.heard.iter().filter(|((_, from), _)| *from == node).map(|(_, tag)| tag).peekable();
+        tags.peek().is_some() && tags.all(|tag| Some(tag) != self.present.get(&node))
     }
 
     /// Notes a start, which has heard nobody yet.

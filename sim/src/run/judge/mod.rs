@@ -134,7 +134,7 @@ pub struct Judge {
     sessions: Sessions,
     shipments: Shipments,
     starts: Starts,
-    admissions: Admissions,
+    pub(in crate::run) admissions: Admissions,
     tails: Tails,
     quorums: Quorums,
     stability: Stability,

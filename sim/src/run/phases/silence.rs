@@ -105,6 +105,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         let clone = |process: &Node<S::Machine>| (!process.may_lack_room()).then(|| process.clone());
         let copy = |node: NodeId| Some((node, (self.arena.with_process(node, clone)??, self.arena.local_now(node)?)));
         let members = self.members_of(leader).members().into_iter().chain([leader]);
+        // The copies would lack the greetings that are on their way.
+        let copy = |node: NodeId| copy(node).filter(|_| !self.judge.admissions.is_unheard(node.0));
         let nodes = members.map(copy).collect::<Option<_>>()?;
         let copies = Copies { leader, nodes, heartbeat_ns: engine.heartbeat.0, timeout_ns: engine.election_timeout.high.0 };
         let query = if let Request::Query { query } = self.last_request() { Some(query) } else { None };
