@@ -84,6 +84,11 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         }
     }
 
+    /// Returns whether damage has hit more than payloads on a node's disk, so that a start would refuse it.
+    pub(super) fn has_broken_segment(&self, node: NodeId) -> bool {
+        self.arena.with_disk(node, |disk| self.copy_of(node, disk).start().is_err()) == Some(true)
+    }
+
     fn copy_of(&self, node: NodeId, disk: &Disk) -> DiskCopy {
         DiskCopy::of(disk, Options { initialize: false, ..Options::from(&self.configs[&node]) })
     }

@@ -123,8 +123,9 @@ fn equal_ones<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>) -> Vec<No
     // A member with a damaged disk may halt. If it takes part, it must get from the others what it has lost.
     let must_mend = |node: &NodeId| {
         let takes_part = run.judge.cluster.get(node.0).is_some_and(|view| view.running) && !run.lost.contains_key(&node.0);
-        // Only a snapshot replaces a segment that a misdirected write has left with a hole.
-        let is_beyond_repair = run.plan.engine.refused_snapshots_ppm == 1_000_000 && run.judge.disks.wrote_astray(node.0);
+        // Only a snapshot replaces a segment that a misdirected write has left with a hole, or that has lost more than payloads.
+        let is_beyond_repair = run.plan.engine.refused_snapshots_ppm == 1_000_000
+            && (run.judge.disks.wrote_astray(node.0) || run.is_damaged(*node) && run.has_broken_segment(*node));
         let knows_repairs = !run.judge.runs_first_release(leader.0) && !run.judge.runs_first_release(node.0);
         let can_be_served = !is_beyond_repair && knows_repairs;
         takes_part && members.contains(*node) && can_be_served && !run.faults.any_in_force()
