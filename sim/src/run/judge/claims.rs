@@ -9,7 +9,7 @@
 //! | `WrongReceiver`, `UnknownSender` | Only after a change of the members, if an earlier incarnation is meant. |
 //! | `Malformed` | No. A sender's own log and term give all numbers in a message. Two leaders in one term break election safety. |
 //! | `ContradictsCommitted` | No. Each leader has all entries that were committed before its term. |
-//! | `Unasked`, for a vote | No. A candidate's vote for itself is durable before it asks, so it remembers after a crash that it asked. |
+//! | `Unasked`, for a vote | No. A candidate's vote for itself is durable before it asks, so it remembers after a crash that it asked. Only an older copy of its folder does not. |
 //! | `Unasked`, for an answer to a leader | Only if the receiver no longer leads this term. It may have stepped down or restarted. |
 //! | `NotLeader` | Only then, too. The sender has not heard of it yet. |
 //! | `StaleTerm`, `StaleSession` | Yes, by a message that was late, repeated or overtaken. |
@@ -123,7 +123,10 @@ impl Judge {
         self.marks.hit_if(reason == Refusal::LeaderIsAlive, Mark::VoteRequestIgnored);
         self.marks.hit_if(reason == Refusal::JustStarted, Mark::GrantWithheldAfterStart);
         let is_of_earlier_life = self.has_regrouped && matches!(reason, Refusal::WrongReceiver | Refusal::UnknownSender);
-        let claim = self.taken.take().filter(|_| !is_of_earlier_life).and_then(|taken| taken.refused(reason));
+        // An older copy of a folder does not know what the real member has asked for.
+        let has_forgotten = |taken: &Taken| reason == Refusal::Unasked && self.disks.is_impostor(taken.by);
+        let taken = self.taken.take().filter(|taken| !is_of_earlier_life && !has_forgotten(taken));
+        let claim = taken.and_then(|taken| taken.refused(reason));
         self.claimed(at_ns, number, claim);
     }
 
