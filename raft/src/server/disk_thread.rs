@@ -23,6 +23,7 @@ use tokio::sync::oneshot;
 
 use super::env::AboutDisk;
 use super::files::{Disk as _, Files, Leaving};
+use super::stores::MemDisk;
 use super::tasks::lock;
 use crate::process::{DiskError, DiskOp, DiskReply};
 
@@ -46,7 +47,9 @@ impl Drop for Handle {
 
 #[derive(Debug)]
 struct DiskQueue {
+    /// The path of the folder, or the name of one in memory.
     folder: PathBuf,
+    is_in_memory: bool,
     state: Mutex<QueueState>,
     /// The error of the last operation that failed.
     failure: Mutex<Option<String>>,
@@ -61,10 +64,17 @@ struct QueueState {
     jobs: Option<mpsc::Sender<Job>>,
 }
 
+/// A node's folder.
+#[derive(Debug)]
+enum Volume {
+    Real(Box<Files>),
+    Memory(MemDisk),
+}
+
 /// The present holder of the files.
 #[derive(Debug)]
 enum FolderUse {
-    Idle(Files),
+    Idle(Volume),
     /// The thread has the files.
     Busy,
     /// The thread has the files for one last operation. Nobody can use them afterwards.
@@ -80,9 +90,18 @@ struct Job {
 
 impl DiskThread {
     pub(super) fn new(files: Files) -> Self {
-        let folder = files.folder().to_owned();
+        Self::on(files.folder().to_owned(), Volume::Real(Box::new(files)))
+    }
+
+    pub(super) fn in_memory(disk: MemDisk) -> Self {
+        Self::on(disk.name(), Volume::Memory(disk))
+    }
+
+    fn on(folder: PathBuf, files: Volume) -> Self {
+        let is_in_memory = matches!(files, Volume::Memory(_));
         let state = Mutex::new(QueueState { files: FolderUse::Idle(files), jobs: None });
-        Self(Arc::new(Handle(Arc::new(DiskQueue { folder, state, failure: Mutex::default(), released: Condvar::new() }))))
+        let queue = DiskQueue { folder, is_in_memory, state, failure: Mutex::default(), released: Condvar::new() };
+        Self(Arc::new(Handle(Arc::new(queue))))
     }
 
     /// Carries out one operation, after all earlier ones. It continues even if nobody waits for it any more.
@@ -94,8 +113,8 @@ impl DiskThread {
     }
 
     pub(super) fn about(&self) -> AboutDisk {
-        let DiskQueue { folder, failure, .. } = &*self.0.0;
-        AboutDisk { folder: Some(folder.clone()), failure: lock(failure).clone() }
+        let DiskQueue { folder, is_in_memory, failure, .. } = &*self.0.0;
+        AboutDisk { folder: (!is_in_memory).then(|| folder.clone()), failure: lock(failure).clone() }
     }
 
     /// Releases the folder: now, or as soon as the operation under way has ended. Does not wait. Every later operation fails.
@@ -128,14 +147,17 @@ impl DiskQueue {
         let _end = End(self);
         for Job { op, done } in queue {
             let Some(mut files) = self.take() else { return };
-            let result = self.carry_out(&mut files, &op, &done);
+            let result = match &mut files {
+                Volume::Real(files) => self.carry_out(files, &op, &done),
+                Volume::Memory(disk) => disk.execute(&op),
+            };
             self.put_back(files);
             // The caller may be gone.
             let _ = done.send(result);
         }
     }
 
-    fn take(&self) -> Option<Files> {
+    fn take(&self) -> Option<Volume> {
         let mut state = lock(&self.state);
         match std::mem::replace(&mut state.files, FolderUse::Busy) {
             FolderUse::Idle(files) => Some(files),
@@ -146,7 +168,7 @@ impl DiskQueue {
         }
     }
 
-    fn put_back(&self, files: Files) {
+    fn put_back(&self, files: Volume) {
         let mut state = lock(&self.state);
         if matches!(state.files, FolderUse::Busy) {
             state.files = FolderUse::Idle(files);

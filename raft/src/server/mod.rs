@@ -75,6 +75,8 @@ pub mod cluster;
 
 pub mod files;
 
+pub mod stores;
+
 mod disk_thread;
 
 mod work_thread;

@@ -18,6 +18,7 @@ use super::disk_thread::DiskThread;
 use super::env::{AboutDisk, Env, Listener, Task};
 use super::files::Files;
 use super::names::Names;
+use super::stores::MemDisk;
 use super::tasks::lock;
 use super::work_thread::WorkThread;
 use crate::process::{DiskError, DiskOp, DiskReply};
@@ -72,6 +73,13 @@ impl Native {
     pub fn new(files: Files) -> Self {
         let disk_beside = files.beside().ok().map(DiskThread::new);
         Self { disk: Some(DiskThread::new(files)), disk_beside, ..Self::without_disk() }
+    }
+
+    /// An environment whose disk is a folder in memory.
+    #[must_use]
+    pub fn in_memory(disk: MemDisk) -> Self {
+        let disk_beside = Some(DiskThread::in_memory(disk.clone()));
+        Self { disk: Some(DiskThread::in_memory(disk)), disk_beside, ..Self::without_disk() }
     }
 
     /// An environment for clients, which store nothing: every disk operation fails.

@@ -42,7 +42,7 @@ impl Drop for Leaving {
 }
 
 /// Waits for a folder that is about to be free. Returns at once for any other folder.
-pub(super) fn wait_for(folder: &Path) {
+pub(in crate::server) fn wait_for(folder: &Path) {
     let is_leaving = |folders: &mut Vec<PathBuf>| folders.iter().any(|leaving| leaving == folder);
     // After a timeout, the lock shows whether the folder is free.
     drop(FREED.wait_timeout_while(lock(&FOLDERS), PATIENCE, is_leaving));

@@ -34,7 +34,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 pub use folder::{Folder, OpenError};
-pub(super) use leaving::Leaving;
+pub(super) use leaving::{Leaving, wait_for};
 pub use place::{Held, Place, ReadOnly};
 pub use real::Files;
 pub use recorder::{Executed, Recorder};

@@ -1,0 +1,148 @@
+//! A node's folder in memory.
+//!
+//! Not here: the real one ([`crate::server::files`]), and disks that fail or forget (the simulator).
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+
+use crate::process::{DiskError, DiskOp, DiskReply, FileName};
+use crate::server::files::{Disk, wait_for};
+use crate::server::tasks::lock;
+use crate::store::zeros;
+use crate::types::BootNumber;
+
+/// A folder in memory, for [`Native::in_memory`](crate::Native::in_memory). Clones share the content, so a server can be started
+/// again from it. Only one server may use it at a time. Reserved space takes no memory.
+#[derive(Clone, Default)]
+pub struct MemDisk(Arc<Mutex<Content>>);
+
+#[derive(Default)]
+struct Content {
+    boots: u32,
+    files: BTreeMap<FileName, File>,
+}
+
+#[derive(Default)]
+struct File {
+    /// The first bytes. All others are zeros.
+    bytes: Vec<u8>,
+    len: u64,
+}
+
+impl MemDisk {
+    /// An empty folder.
+    #[must_use]
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Counts a start, and returns its number for [`ServerConfig::boot`](crate::ServerConfig::boot). If a server was dropped
+    /// during an operation of its disk or its stores, this waits for the end of that operation.
+    #[must_use]
+    pub fn next_boot(&self) -> BootNumber {
+        wait_for(&self.name());
+        let content = &mut *lock(&self.0);
+        content.boots = content.boots.saturating_add(1);
+        BootNumber(content.boots)
+    }
+
+    /// The bytes of memory that the content of the files takes.
+    #[must_use]
+    pub fn used_bytes(&self) -> u64 {
+        lock(&self.0).files.values().map(|file| file.bytes.capacity() as u64).sum()
+    }
+
+    /// A name that no other folder has. Those of real folders are absolute.
+    pub(in crate::server) fn name(&self) -> PathBuf {
+        format!("{:p}", self.0).into()
+    }
+}
+
+impl fmt::Debug for MemDisk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_map().entries(lock(&self.0).list()).finish()
+    }
+}
+
+impl Disk for MemDisk {
+    fn execute(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError> {
+        let content = &mut *lock(&self.0);
+        match op {
+            DiskOp::Create { file } if !file.is_plain() => return Err(DiskError::Io),
+            DiskOp::Create { file } if content.files.contains_key(file) => return Err(DiskError::Exists),
+            DiskOp::Create { file } => _ = content.files.insert(file.clone(), File::default()),
+            DiskOp::Write { file, offset, bytes } | DiskOp::WriteSync { file, offset, bytes } => {
+                content.file(file)?.write(*offset, bytes).ok_or(DiskError::NoSpace)?;
+            }
+            DiskOp::Allocate { file, len } => {
+                let file = content.file(file)?;
+                file.len = file.len.max(*len);
+            }
+            DiskOp::Read { file, offset, len } => {
+                return content.file(file)?.read(*offset, *len).map(DiskReply::Bytes).ok_or(DiskError::Io);
+            }
+            DiskOp::Sync { file } => _ = content.file(file)?,
+            DiskOp::SyncDir => {}
+            DiskOp::Rename { from, to } if !to.is_plain() => return content.file(from).and(Err(DiskError::Io)),
+            DiskOp::Rename { from, to } => {
+                let file = content.files.remove(from).ok_or(DiskError::NotFound)?;
+                content.files.insert(to.clone(), file);
+            }
+            DiskOp::Remove { file } => _ = content.files.remove(file).ok_or(DiskError::NotFound)?,
+            DiskOp::Truncate { file, len } => {
+                let file = content.file(file)?;
+                file.bytes.truncate(usize::try_from(*len).unwrap_or(usize::MAX));
+                file.len = *len;
+            }
+            DiskOp::List => return Ok(DiskReply::Files(content.list())),
+        }
+        Ok(DiskReply::Done)
+    }
+}
+
+impl Content {
+    fn file(&mut self, name: &FileName) -> Result<&mut File, DiskError> {
+        self.files.get_mut(name).ok_or(DiskError::NotFound)
+    }
+
+    fn list(&self) -> Vec<(FileName, u64)> {
+        self.files.iter().map(|(name, file)| (name.clone(), file.len)).collect()
+    }
+}
+
+impl File {
+    /// Returns `None` if there is no memory for the bytes.
+    fn write(&mut self, offset: u64, bytes: &[u8]) -> Option<()> {
+        if bytes.is_empty() {
+            return Some(());
+        }
+        let begin = usize::try_from(offset).ok()?;
+        let end = begin.checked_add(bytes.len())?;
+        // A log writes zeros ahead of its frames.
+        if begin < self.bytes.len() || zeros::last_nonzero(bytes).is_some() {
+            self.bytes.try_reserve(end.saturating_sub(self.bytes.len())).ok()?;
+            self.bytes.resize(self.bytes.len().max(end), 0);
+            self.bytes[begin..end].copy_from_slice(bytes);
+        }
+        self.len = self.len.max(end as u64);
+        Some(())
+    }
+
+    /// Returns `None` if there is no memory for the bytes.
+    fn read(&self, offset: u64, len: u64) -> Option<Bytes> {
+        let len = usize::try_from(self.len.saturating_sub(offset).min(len)).ok()?;
+        let written = usize::try_from(offset).ok().and_then(|begin| self.bytes.get(begin..)).unwrap_or_default();
+        if let Some(zeros) = zeros::shared(len).filter(|_| written.is_empty()) {
+            return Some(zeros);
+        }
+        let mut bytes = Vec::new();
+        bytes.try_reserve_exact(len).ok()?;
+        bytes.extend_from_slice(&written[..len.min(written.len())]);
+        bytes.resize(len, 0);
+        Some(bytes.into())
+    }
+}
