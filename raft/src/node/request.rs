@@ -157,6 +157,8 @@ pub enum Refused {
     MayNotCampaign,
     /// The snapshot could not be written, or the state machine has none. The node goes on without it.
     NoSnapshot,
+    /// The role of the sender does not allow this request. It needs an operator or a member.
+    NotAllowed,
 }
 
 impl From<RequestError> for Refused {
@@ -276,6 +278,7 @@ impl HashEncode for Reply {
                 sink.u64(index.0);
             }
             Self::Refused(Refused::NoSnapshot) => sink.u64(14),
+            Self::Refused(Refused::NotAllowed) => sink.u64(20),
             Self::Changed { index } => {
                 sink.u64(15);
                 sink.u64(index.0);
@@ -354,6 +357,7 @@ mod tests {
                 Reply::SessionExpired,
                 Reply::Forgotten,
                 Reply::Campaigning,
+                Reply::Refused(Refused::NotAllowed),
                 Reply::Registered { session: SessionId(a) },
                 Reply::Applied { index, output: output.clone() },
                 Reply::Answered { applied: index, output },

@@ -21,6 +21,7 @@ use super::backoff::Backoff;
 use super::codec::{self, Incoming, Receiver};
 use super::dialling::{self, Handshake, Trouble};
 use super::env::{Env, Task as _};
+use super::network::Denial;
 use super::pulse::{Beat, Pulse};
 use super::tasks::lock;
 use super::wire::Hello;
@@ -238,7 +239,8 @@ impl<E: Env> Connector<E> {
     /// Notes why there is no connection, and logs it if the kind of reason has changed.
     fn note(&self, trouble: Trouble) {
         let mut known = lock(&self.trouble);
-        if known.as_ref().map(std::mem::discriminant) != Some(std::mem::discriminant(&trouble)) {
+        let kind = |trouble: &Trouble| (std::mem::discriminant(trouble), trouble.denial());
+        if known.as_ref().map(kind) != Some(kind(&trouble)) {
             tracing::warn!(target: "squall", member = %self.options.node, %trouble, "cannot reach a member");
         }
         *known = Some(trouble);
@@ -386,8 +388,8 @@ where
         stream.write_all(&bytes).await?;
         stream.flush().await
     };
-    if said.await.is_err() {
-        return Handshake::End;
+    if let Err(error) = said.await {
+        return Handshake::failed(&error);
     }
     let mut receiver = Receiver::new(limits);
     let found = loop {
@@ -401,8 +403,14 @@ where
             Ok(None) => {}
             Ok(Some(_)) | Err(_) => break "somebody who does not greet as a member does".to_owned(),
         }
-        if !matches!(stream.read_buf(receiver.buffer()).await, Ok(read) if read > 0) {
-            return Handshake::End;
+        let received = receiver.buffer();
+        match stream.read_buf(received).await {
+            Ok(0) => return Handshake::End,
+            Ok(_) => {}
+            Err(error) => return Handshake::failed(&error),
+        }
+        if let Some(cause) = Denial::in_answer(received) {
+            return Handshake::Denied(cause);
         }
     };
     Handshake::Wrong(format!("found {found}, expected member {node} of cluster {}", cluster.0))

@@ -13,7 +13,7 @@ use tokio::sync::mpsc::error::SendError;
 use tokio::sync::mpsc::{self, OwnedPermit};
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 
-use super::answers::{self, Numbered, ReplyTo};
+use super::answers::{self, Answer, Numbered, ReplyTo};
 use super::codec::Incoming;
 use super::env::Env;
 use super::handshake::Identified;
@@ -21,6 +21,7 @@ use super::shared_node::SharedNode;
 use super::stats::add;
 use super::tasks::Tasks;
 use crate::applier::StateMachine;
+use crate::node::request::{Refused, Reply};
 use crate::types::LocalTime;
 
 type AnswerPlace = OwnedPermit<Numbered>;
@@ -36,6 +37,7 @@ pub(super) async fn serve<S, E>(
     E: Env,
 {
     let Identified { stream, mut receiver, .. } = identified;
+    let role = shared.env.role(&stream);
     let (mut read_half, write_half) = tokio::io::split(stream);
     let (answers, waiting) = mpsc::channel(shared.limits.session_requests_max);
     let (share, pinged) = (shared.room.share(), Arc::new(Notify::new()));
@@ -51,7 +53,12 @@ pub(super) async fn serve<S, E>(
                 let Ok(place) = place_for_answer(&shared, &answers, &pinged).await else {
                     return;
                 };
-                shared.accept(request, ReplyTo::Session(id, place, Arc::clone(&share)));
+                let reply_to = ReplyTo::Session(id, place, Arc::clone(&share));
+                if role.may_send(&request) {
+                    shared.accept(request, reply_to);
+                } else {
+                    reply_to.send(Answer::Reply(Reply::Refused(Refused::NotAllowed), None));
+                }
             }
             Ok(Some(Incoming::Ping)) => {
                 add(&shared.counters.frames_received, 1);

@@ -76,6 +76,7 @@ impl Diagnosis {
             match client::shake_hands(stream, self.cluster, node, codec).await {
                 Handshake::Right(_) => Handshake::Right(env.now().0.saturating_sub(asked_ns)),
                 Handshake::Wrong(found) => Handshake::Wrong(found),
+                Handshake::Denied(cause) => Handshake::Denied(cause),
                 Handshake::End => Handshake::End,
             }
         };

@@ -15,6 +15,7 @@ use std::task::Poll;
 use thiserror::Error;
 
 use super::env::Env;
+use super::network::Denial;
 use crate::types::LocalTime;
 
 /// The longest time before the next address is tried.
@@ -61,6 +62,14 @@ pub enum Trouble {
         /// The side that was found, and the member that was expected.
         found: String,
     },
+    /// One side does not trust the other, or only one of them has TLS.
+    #[error("the handshake with {address} failed: {cause}")]
+    Denied {
+        /// The address.
+        address: String,
+        /// The cause.
+        cause: Denial,
+    },
 }
 
 /// The result of a handshake.
@@ -69,8 +78,17 @@ pub(super) enum Handshake<T> {
     Right(T),
     /// Another member or program has answered.
     Wrong(String),
+    /// One side does not trust the other.
+    Denied(Denial),
     /// The connection ended without an answer.
     End,
+}
+
+impl<T> Handshake<T> {
+    /// The result of a handshake that has ended with this error.
+    pub(super) fn failed(error: &io::Error) -> Self {
+        Denial::behind(error).map_or(Self::End, Self::Denied)
+    }
 }
 
 impl Trouble {
@@ -82,7 +100,13 @@ impl Trouble {
             Self::Silent { .. } => 2,
             Self::HungUp { .. } => 3,
             Self::Stranger { .. } => 4,
+            Self::Denied { .. } => 5,
         }
+    }
+
+    /// The cause, if the handshake was denied.
+    pub(super) const fn denial(&self) -> Option<Denial> {
+        if let Self::Denied { cause, .. } = self { Some(*cause) } else { None }
     }
 }
 
@@ -105,10 +129,14 @@ where
             Ok(stream) => match in_time(env, span_ns, shake_hands(stream)).await {
                 Ok(Handshake::Right(identified)) => return Ok(identified),
                 Ok(Handshake::Wrong(found)) => Trouble::Stranger { address, found },
+                Ok(Handshake::Denied(cause)) => Trouble::Denied { address, cause },
                 Ok(Handshake::End) => Trouble::HungUp { address },
                 Err(_) => Trouble::Silent { address },
             },
-            Err(error) => Trouble::Connect { address, error: error.to_string() },
+            Err(error) => match Denial::behind(&error) {
+                Some(cause) => Trouble::Denied { address, cause },
+                None => Trouble::Connect { address, error: error.to_string() },
+            },
         };
         if found.progress() >= trouble.progress() {
             trouble = found;

@@ -14,6 +14,7 @@ use std::path::PathBuf;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use super::network::Role;
 use crate::process::{DiskError, DiskOp, DiskReply};
 use crate::types::LocalTime;
 
@@ -67,6 +68,30 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// # Errors
     /// If nobody answers there.
     fn dial(&self, address: &str) -> impl Future<Output = io::Result<Self::Stream>> + Send;
+
+    /// Runs the network's own handshake on an accepted connection, such as that of TLS. Returns `None` if the connection was not
+    /// meant for Raft. The driver gives each call a task and a deadline. By default there is no such handshake.
+    ///
+    /// # Errors
+    /// If the connection is refused.
+    fn admit(&self, accepted: Self::Stream) -> impl Future<Output = io::Result<Option<Self::Stream>>> + Send {
+        std::future::ready(Ok(Some(accepted)))
+    }
+
+    /// The rights of the other side of a connection. By default it has all.
+    fn role(&self, _connection: &Self::Stream) -> Role {
+        Role::Member
+    }
+
+    /// The address of the other side of a connection, for log lines.
+    fn remote(&self, _connection: &Self::Stream) -> Option<String> {
+        None
+    }
+
+    /// The time after which a handshake gives up its place if no other place is free. By default it keeps it until its deadline.
+    fn crowded_handshake_ns(&self) -> Option<u64> {
+        None
+    }
 
     /// Carries out one operation on the node's folder. The driver starts one after the other.
     fn disk(&self, op: DiskOp) -> impl Future<Output = Result<DiskReply, DiskError>> + Send;

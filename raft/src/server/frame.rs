@@ -24,7 +24,7 @@ pub const VERSION: u8 = 1;
 /// Bytes before the payload.
 pub const HEADER_LEN: usize = 12;
 
-const MAGIC: [u8; 2] = *b"Sq";
+pub(super) const MAGIC: [u8; 2] = *b"Sq";
 
 /// Bytes of the header that the checksum covers. The checksum follows them.
 const COVERED_LEN: usize = 8;

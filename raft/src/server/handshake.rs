@@ -6,11 +6,14 @@
 //!
 //! Not here: deadlines, and the limit on unidentified connections ([`super::listener`], [`super::peer`]).
 
+use std::io::{self, ErrorKind};
+
 use bytes::BytesMut;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::codec::{self, Incoming, Receiver};
 use super::env::Env;
+use super::network::{Denial, Flaw, Role};
 use super::shared_node::SharedNode;
 use super::stats::add;
 use super::wire::Hello;
@@ -31,36 +34,44 @@ pub(super) struct Identified<E: Env> {
     pub(super) ours: bool,
 }
 
-/// Sends our handshake and receives the answer. `None` if no answer comes, or a wrong one.
-pub(super) async fn dialled<S, E>(mut stream: E::Stream, ours: &Hello, shared: &SharedNode<S, E>) -> Option<Identified<E>>
+/// Sends our handshake and receives the answer. Fails if no answer comes, or a wrong one.
+pub(super) async fn dialled<S, E>(mut stream: E::Stream, ours: &Hello, shared: &SharedNode<S, E>) -> io::Result<Identified<E>>
 where
     S: StateMachine + Send + 'static,
     E: Env,
 {
+    if shared.env.role(&stream) != Role::Member {
+        return Err(Denial::Theirs(Flaw::WrongRole).into());
+    }
     say(&mut stream, Some(ours.to), ours, shared).await?;
     let mut receiver = Receiver::new(shared.limits.codec);
     let hello = hear(&mut stream, &mut receiver, shared).await?;
     let meant = hello.cluster == ours.cluster && hello.from.is_some_and(|peer| peer.node == ours.to);
     if !meant || ours.from.map(|me| me.node) != Some(hello.to) {
         add(&shared.counters.strangers_refused, 1);
-        return None;
+        return Err(ErrorKind::InvalidInput.into());
     }
-    Some(Identified { stream, receiver, hello, ours: true })
+    Ok(Identified { stream, receiver, hello, ours: true })
 }
 
 /// Receives the handshake of the other side. The caller decides whether to answer it with [`say`].
-pub(super) async fn accepted<S, E>(mut stream: E::Stream, shared: &SharedNode<S, E>) -> Option<Identified<E>>
+pub(super) async fn accepted<S, E>(mut stream: E::Stream, shared: &SharedNode<S, E>) -> io::Result<Identified<E>>
 where
     S: StateMachine + Send + 'static,
     E: Env,
 {
     let mut receiver = Receiver::new(shared.limits.codec);
     let hello = hear(&mut stream, &mut receiver, shared).await?;
-    Some(Identified { stream, receiver, hello, ours: false })
+    Ok(Identified { stream, receiver, hello, ours: false })
 }
 
 /// Sends our handshake to a member, or to a client if `to` is `None`. Clients are told that their pings are answered.
-pub(super) async fn say<S, E>(stream: &mut E::Stream, to: Option<NodeId>, ours: &Hello, shared: &SharedNode<S, E>) -> Option<()>
+pub(super) async fn say<S, E>(
+    stream: &mut E::Stream,
+    to: Option<NodeId>,
+    ours: &Hello,
+    shared: &SharedNode<S, E>,
+) -> io::Result<()>
 where
     S: StateMachine + Send + 'static,
     E: Env,
@@ -75,11 +86,11 @@ where
     }
     add(&shared.counters.frames_sent, 1);
     add(&shared.counters.bytes_sent, bytes.len() as u64);
-    stream.write_all(&bytes).await.ok()?;
-    stream.flush().await.ok()
+    stream.write_all(&bytes).await?;
+    stream.flush().await
 }
 
-async fn hear<S, E>(stream: &mut E::Stream, receiver: &mut Receiver, shared: &SharedNode<S, E>) -> Option<Hello>
+async fn hear<S, E>(stream: &mut E::Stream, receiver: &mut Receiver, shared: &SharedNode<S, E>) -> io::Result<Hello>
 where
     S: StateMachine + Send + 'static,
     E: Env,
@@ -88,21 +99,31 @@ where
         match receiver.next() {
             Ok(Some(Incoming::Hello(hello))) => {
                 add(&shared.counters.frames_received, 1);
-                return Some(hello);
+                return Ok(hello);
             }
             Ok(None) if !receiver.is_assembling() => {}
             // Any other message before the handshake is as bad as an invalid frame. So is a part: its message may be
             // long, and an unidentified connection must not take so much memory.
-            Ok(_) | Err(_) => {
+            other => {
                 add(&shared.counters.malformed, 1);
-                return None;
+                let cause = match other {
+                    Err(_) if Denial::is_tls(receiver.buffer()) => return Err(Denial::DemandsTls.into()),
+                    Err(error) => error.to_string(),
+                    Ok(_) => "found another message, expected a handshake".to_owned(),
+                };
+                return Err(io::Error::new(ErrorKind::InvalidData, cause));
             }
         }
-        let read = stream.read_buf(receiver.buffer()).await.ok()?;
+        let received = receiver.buffer();
+        let read = stream.read_buf(received).await?;
         add(&shared.counters.bytes_received, read as u64);
         if read == 0 {
             add(&shared.counters.cut_off, u64::from(receiver.end().is_err()));
-            return None;
+            return Err(ErrorKind::UnexpectedEof.into());
+        }
+        if let Some(denial) = Denial::in_answer(received) {
+            add(&shared.counters.malformed, 1);
+            return Err(denial.into());
         }
     }
 }

@@ -4,19 +4,25 @@
 //!
 //! Not here: the content of a handshake ([`super::handshake`]).
 
+use std::io::{self, ErrorKind};
 use std::sync::Arc;
 
-use tokio::sync::Semaphore;
+use tokio::io::AsyncWriteExt as _;
+use tokio::sync::{Notify, Semaphore};
 
 use super::client_connection;
 use super::env::{Env, Listener as _};
 use super::handshake::{self, Identified};
+use super::network::failures::Failures;
+use super::network::{Denial, Flaw, Role};
+use super::report::Span;
 use super::roster::Roster;
 use super::shared_node::SharedNode;
 use super::stats::add;
 use super::tasks::Tasks;
 use super::wire::Hello;
 use crate::applier::StateMachine;
+use crate::types::LocalTime;
 
 /// The state that is needed to accept connections.
 pub(super) struct Acceptor<S: StateMachine, E: Env> {
@@ -28,6 +34,9 @@ pub(super) struct Acceptor<S: StateMachine, E: Env> {
     pub(super) answers: Arc<Tasks<E>>,
     pub(super) unidentified: Arc<Semaphore>,
     pub(super) sessions: Arc<Semaphore>,
+    /// Notified when all places for unidentified connections are taken.
+    pub(super) crowded: Notify,
+    pub(super) failures: Failures,
 }
 
 /// Accepts connections, for ever.
@@ -38,6 +47,9 @@ where
 {
     let (shared, entrance) = (Arc::clone(&acceptor.shared), Arc::clone(&acceptor.entrance));
     loop {
+        if acceptor.unidentified.available_permits() == 0 {
+            acceptor.crowded.notify_one();
+        }
         // The semaphore is never closed. While all places are taken, new connections wait in the system's backlog.
         let Ok(place) = Arc::clone(&acceptor.unidentified).acquire_owned().await else {
             return;
@@ -59,35 +71,73 @@ where
 }
 
 impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
-    /// Receives a handshake and answers it, within the time limit.
+    /// Receives a handshake and answers it, within the time limit. Logs the cause of a failure.
     async fn receive(&self, stream: E::Stream) -> Option<Identified<E>> {
-        let shared = &self.shared;
-        let deadline = shared.env.now().plus_ns(shared.limits.handshake_ns);
-        let handshake = async {
-            let mut identified = handshake::accepted(stream, shared).await?;
-            let is_right = self.is_right(&identified.hello, identified.receiver.abilities().are_members);
-            add(&shared.counters.strangers_refused, u64::from(!is_right));
-            // A client that meant another member is told which member this is, so that its settings can be corrected.
-            if is_right || identified.hello.from.is_none() {
-                let to = identified.hello.from.map(|peer| peer.node);
-                handshake::say(&mut identified.stream, to, &self.roster.hello, shared).await?;
-            }
-            is_right.then_some(identified)
+        let (shared, env) = (&self.shared, &self.shared.env);
+        let (began, remote) = (env.now(), env.remote(&stream));
+        let stalled = |cause: &str| {
+            add(&shared.counters.idle_closed, 1);
+            Err(io::Error::new(
+                ErrorKind::TimedOut,
+                format!("it stalled for {}{cause}", Span(env.now().0.saturating_sub(began.0))),
+            ))
         };
-        tokio::select! {
+        let crowded_at = env.crowded_handshake_ns().map(|span_ns| began.plus_ns(span_ns));
+        let received = tokio::select! {
             biased;
-            identified = handshake => identified,
-            () = shared.env.sleep_until(deadline) => {
-                add(&shared.counters.idle_closed, 1);
-                None
+            received = self.shake_hands(stream) => received,
+            () = env.sleep_until(began.plus_ns(shared.limits.handshake_ns)) => stalled(""),
+            () = self.crowded_out(crowded_at) => stalled(", and others wait for its place"),
+        };
+        received.inspect_err(|error| self.failures.note(shared.me, env.now(), remote.as_deref(), error)).ok().flatten()
+    }
+
+    /// Waits until a handshake must give up its place, which is never before `earliest`. The oldest one does so first.
+    async fn crowded_out(&self, earliest: Option<LocalTime>) {
+        let Some(earliest) = earliest else { return std::future::pending().await };
+        self.shared.env.sleep_until(earliest).await;
+        loop {
+            self.crowded.notified().await;
+            if self.unidentified.available_permits() == 0 {
+                return;
             }
         }
     }
 
-    /// Returns whether the sender means this cluster and node, and is a member or a client.
-    fn is_right(&self, hello: &Hello, are_members: bool) -> bool {
-        let is_meant = hello.cluster == self.roster.hello.cluster && hello.to == self.shared.me;
-        is_meant && hello.from.is_none_or(|peer| self.roster.admit(peer.node, are_members))
+    /// Returns `None` if the connection is over for Raft, and there is nothing to log.
+    async fn shake_hands(&self, stream: E::Stream) -> io::Result<Option<Identified<E>>> {
+        let (shared, ours) = (&self.shared, &self.roster.hello);
+        let refuse = || add(&shared.counters.strangers_refused, 1);
+        let Some(stream) = shared.env.admit(stream).await.inspect_err(|_| refuse())? else { return Ok(None) };
+        let mut identified = handshake::accepted(stream, shared).await?;
+        let Hello { cluster, from, to, .. } = identified.hello;
+        let is_meant = cluster == ours.cluster && to == shared.me;
+        let Some(peer) = from else {
+            add(&shared.counters.strangers_refused, u64::from(!is_meant));
+            // A client that meant another member is told which member this is, so that its settings can be corrected.
+            handshake::say(&mut identified.stream, None, ours, shared).await?;
+            return Ok(is_meant.then_some(identified));
+        };
+        if shared.env.role(&identified.stream) != Role::Member {
+            refuse();
+            identified.stream.write_all(&Denial::WRONG_ROLE).await?;
+            identified.stream.flush().await?;
+            return Err(Denial::Theirs(Flaw::WrongRole).into());
+        }
+        if !is_meant {
+            refuse();
+            let cause = format!(
+                "it asks for node {to} of cluster {}, expected node {} of cluster {}",
+                cluster.0, shared.me, ours.cluster.0
+            );
+            return Err(io::Error::new(ErrorKind::InvalidInput, cause));
+        }
+        if !self.roster.admit(peer.node, identified.receiver.abilities().are_members) {
+            refuse();
+            return Err(io::Error::new(ErrorKind::NotFound, format!("node {} is no member yet", peer.node)));
+        }
+        handshake::say(&mut identified.stream, Some(peer.node), ours, shared).await?;
+        Ok(Some(identified))
     }
 
     async fn pass_on(&self, identified: Identified<E>) {

@@ -85,6 +85,8 @@ mod descriptors;
 
 pub mod native;
 
+pub mod network;
+
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
@@ -239,6 +241,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
             answers: Arc::clone(&answers),
             unidentified: Arc::new(Semaphore::new(limits.strangers_max)),
             sessions: Arc::new(Semaphore::new(limits.sessions_max)),
+            crowded: Notify::new(),
+            failures: network::failures::Failures::default(),
         };
         entrance.spawn(listener::listen(Arc::new(acceptor), listener));
         Ok(Self { shared, entrance, answers, core, disk, roster: Arc::downgrade(&roster), address, timing })

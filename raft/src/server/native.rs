@@ -164,6 +164,10 @@ impl Env for Native {
         }
     }
 
+    fn remote(&self, connection: &TcpStream) -> Option<String> {
+        connection.peer_addr().ok().map(|address| address.to_string())
+    }
+
     async fn disk(&self, op: DiskOp) -> Result<DiskReply, DiskError> {
         match &self.disk {
             Some(disk) => disk.execute(op).await,

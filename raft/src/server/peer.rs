@@ -16,6 +16,7 @@
 //!
 //! Not here: the messages on the connection ([`super::connection`]), and who may connect ([`super::listener`]).
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use tokio::sync::Notify;
@@ -190,11 +191,16 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
     async fn dial_on(&self, backoff: &mut Backoff) -> Option<Identified<E>> {
         let (shared, who) = (&self.shared, (self.shared.me, self.id));
         let mut outage = Outage::new(shared.env.now(), shared.limits.breaker_failures.get());
+        let mut denials = BTreeSet::new();
         while !self.slot.addresses().to_dial().is_empty() {
             let identified = match self.try_connect().await {
                 Ok(identified) => Some(identified),
                 Err(trouble) => {
                     outage.failed(who, &trouble);
+                    // An outage is logged once. The peer may have been down then, and come back with a bad certificate.
+                    if trouble.denial().is_some_and(|cause| denials.insert(cause)) {
+                        tracing::warn!(target: "squall", node = shared.me.0, "node {} cannot be reached: {trouble}", self.id);
+                    }
                     self.pause(backoff).await
                 }
             };
@@ -232,7 +238,9 @@ impl<S: StateMachine + Send + 'static, E: Env> Peer<S, E> {
 
     async fn dial(&self) -> Result<Identified<E>, Trouble> {
         let greet = |stream| async move {
-            handshake::dialled(stream, &self.hello, &self.shared).await.map_or(Handshake::End, Handshake::Right)
+            handshake::dialled(stream, &self.hello, &self.shared)
+                .await
+                .map_or_else(|error| Handshake::failed(&error), Handshake::Right)
         };
         let mut first = None;
         for address in self.slot.addresses().to_dial() {

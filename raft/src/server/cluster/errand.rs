@@ -70,7 +70,7 @@ impl Errand {
         match answer {
             Ok(Reply::SessionExpired) => definite(Verdict::Reopen),
             Ok(Reply::Forgotten) => definite(Verdict::Renumber),
-            Ok(Reply::Refused(Refused::TooLarge)) => definite(Verdict::Refused(Refused::TooLarge)),
+            Ok(Reply::Refused(refused @ (Refused::TooLarge | Refused::NotAllowed))) => definite(Verdict::Refused(refused)),
             Ok(Reply::Refused(_)) | Err(Unanswered::NeverSent) => Verdict::Again,
             Ok(Reply::Unknown) => {
                 self.uncertain = true;
@@ -106,6 +106,7 @@ mod tests {
             (Reply::SessionExpired, Verdict::Reopen),
             (Reply::Forgotten, Verdict::Renumber),
             (Reply::Refused(Refused::TooLarge), Verdict::Refused(Refused::TooLarge)),
+            (Reply::Refused(Refused::NotAllowed), Verdict::Refused(Refused::NotAllowed)),
             (applied(), Verdict::Done(applied())),
         ] {
             let mut errand = Errand::default();
@@ -121,7 +122,9 @@ mod tests {
     #[test]
     fn what_may_have_happened_is_answered_or_unknown() {
         for lost in [Err(Unanswered::Unknown), Ok(Reply::Unknown)] {
-            for last in [Reply::SessionExpired, Reply::Forgotten, Reply::Refused(Refused::TooLarge)] {
+            for last in
+                [Reply::SessionExpired, Reply::Forgotten, Reply::Refused(Refused::TooLarge), Reply::Refused(Refused::NotAllowed)]
+            {
                 let mut errand = Errand::default();
                 assert_eq!(errand.hear(lost.clone()), Verdict::Again);
                 assert_eq!(errand.hear(Ok(NOT_LEADER)), Verdict::Again);

@@ -101,8 +101,8 @@ impl Route {
             Ok(reply) => {
                 self.members[at].heard_at = Some(now);
                 match reply {
-                    // The size of the request says nothing about the member.
-                    Reply::Refused(Refused::TooLarge) => return false,
+                    // The size of the request and the rights of its sender say nothing about the member.
+                    Reply::Refused(Refused::TooLarge | Refused::NotAllowed) => return false,
                     Reply::Refused(refused) => self.hear_refusal(at, now, *refused),
                     Reply::Unknown => self.dismiss(at, now),
                     _ => return self.hear_leader(at, now),
@@ -138,7 +138,9 @@ impl Route {
                     self.leader = named.filter(|named| now >= self.members[*named].rests_until);
                 }
             }
-            Refused::NotReady | Refused::TooLarge | Refused::MayNotCampaign | Refused::NoSnapshot => self.dismiss(at, now),
+            Refused::NotReady | Refused::TooLarge | Refused::MayNotCampaign | Refused::NoSnapshot | Refused::NotAllowed => {
+                self.dismiss(at, now)
+            }
         }
     }
 
@@ -275,6 +277,14 @@ mod tests {
         let Next::Wait(until) = route.next(at(2)) else { panic!("expected a rest") };
         assert_eq!(route.next(until), Next::Ask(0));
         assert!(route.hear(0, until, until, &answer()), "others wait for it");
+    }
+
+    #[test]
+    fn a_leader_is_not_left_for_a_request_without_the_right() {
+        let mut route = route(3);
+        route.hear(0, at(0), at(1), &answer());
+        assert!(!route.hear(0, at(1), at(2), &Ok(Reply::Refused(Refused::NotAllowed))));
+        assert_eq!(route.next(at(2)), Next::Ask(0));
     }
 
     #[test]

@@ -96,7 +96,7 @@ struct CommandMirror {
 pub(in crate::server) struct ReplyMirror {
     #[prost(uint64, optional, tag = "1")]
     id: Option<u64>,
-    #[prost(oneof = "Told", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21")]
+    #[prost(oneof = "Told", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22")]
     told: Option<Told>,
 }
 
@@ -147,6 +147,8 @@ enum Told {
     NotHandedOver(NotChangedMirror),
     #[prost(message, tag = "21")]
     Members(MembersMirror),
+    #[prost(message, tag = "22")]
+    NotAllowed(Nothing),
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -383,6 +385,7 @@ impl ReplyMirror {
             Reply::SnapshotTaken { index } => Told::SnapshotTaken(index.0),
             Reply::NothingNew { index } => Told::NothingNew(index.0),
             Reply::Refused(Refused::NoSnapshot) => Told::NoSnapshot(Nothing {}),
+            Reply::Refused(Refused::NotAllowed) => Told::NotAllowed(Nothing {}),
             Reply::Changed { index } => Told::Changed(index.0),
             Reply::NotChanged(why) => Told::NotChanged(why.into()),
             Reply::Members { since, members } => {
@@ -422,6 +425,7 @@ impl TryFrom<ReplyMirror> for (u64, Reply) {
             Told::SnapshotTaken(index) => Reply::SnapshotTaken { index: LogIndex(index) },
             Told::NothingNew(index) => Reply::NothingNew { index: LogIndex(index) },
             Told::NoSnapshot(Nothing {}) => Reply::Refused(Refused::NoSnapshot),
+            Told::NotAllowed(Nothing {}) => Reply::Refused(Refused::NotAllowed),
             Told::Changed(index) => Reply::Changed { index: LogIndex(index) },
             Told::NotChanged(mirror) => Reply::NotChanged(mirror.try_into()?),
             Told::Members(MembersMirror { since, members }) => Reply::Members {
