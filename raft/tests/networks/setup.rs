@@ -8,9 +8,8 @@ use std::time::Duration;
 use squall_raft::applier::kv::{Answer, Kv, Operation};
 use squall_raft::server::StartError;
 use squall_raft::server::client::{Client, Options};
-use squall_raft::server::dialling::Trouble;
 use squall_raft::server::limits::Limits;
-use squall_raft::server::network::{Denial, Network, Standard};
+use squall_raft::server::network::{Network, Standard};
 use squall_raft::{ClusterClient, ClusterId, Config, Configuration, Folder, Native, NodeConfig, NodeId, Server, ServerConfig};
 
 pub const CLUSTER: ClusterId = ClusterId(7);
@@ -117,15 +116,6 @@ pub fn env(network: impl Network) -> Standard {
 /// A client of member 1 that never gives up on a busy machine.
 pub fn connect(network: impl Network, address: &str) -> Client<Standard> {
     Client::new(env(network), Options { patience_ns: HOUR, silence_ns: HOUR, ..Options::new(CLUSTER, NodeId(1), address) })
-}
-
-/// The cause for which a client of member 1 is refused.
-pub async fn denial(network: impl Network, address: &str) -> Denial {
-    let client = connect(network, address);
-    match eventually("a failed handshake", || client.trouble()).await {
-        Trouble::Denied { cause, .. } => cause,
-        trouble => panic!("found {trouble:?}, expected a denial"),
-    }
 }
 
 pub fn leader(node: &Node) -> Option<NodeId> {

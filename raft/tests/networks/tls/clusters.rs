@@ -8,11 +8,11 @@ use std::sync::{Arc, Mutex};
 use squall_raft::server::names::Names;
 use squall_raft::server::network::{Denial, Flaw, Identity, MemNetwork, Role, SharedPort, Tcp, TlsMode};
 
-use super::Authority;
+use super::{Authority, denial};
 use crate::handshakes::a_crowd_keeps_no_client_out;
 use crate::one_port::reaches_the_user;
 use crate::rights::only_the_operator_operates;
-use crate::setup::{Cluster, connect, denial, replicates, write_and_read};
+use crate::setup::{Cluster, connect, replicates, write_and_read};
 
 const MEMBERS: [(u64, &str); 3] = [(1, "a"), (2, "b"), (3, "c")];
 

@@ -10,9 +10,9 @@ use rustls::{ClientConfig, ClientConnection, RootCertStore};
 use squall_raft::server::network::{Accept, Connection, Denial, Flaw, MemNetwork, Network, Operation, Tcp, Tls, TlsMode, Tunnel};
 use tokio_rustls::TlsConnector;
 
-use super::{Authority, Issued};
+use super::{Authority, Issued, denial};
 use crate::log::Log;
-use crate::setup::{Cluster, denial, until, write_and_read};
+use crate::setup::{Cluster, until, write_and_read};
 
 /// The settings of a TLS client that is not ours.
 fn foreign(authority: &Authority, issued: Option<&Issued>) -> Arc<ClientConfig> {

@@ -5,8 +5,8 @@ use std::fs;
 use rcgen::ExtendedKeyUsagePurpose;
 use squall_raft::server::network::{Denial, Flaw, MemNetwork, Role, Tls};
 
-use super::{Authority, Issued};
-use crate::setup::{Cluster, denial, folder, write_and_read};
+use super::{Authority, Issued, denial};
+use crate::setup::{Cluster, folder, write_and_read};
 
 #[test]
 fn name_and_role_come_from_the_certificate_however_an_editor_saved_it() {

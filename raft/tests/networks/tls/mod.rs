@@ -9,7 +9,10 @@ mod denials;
 mod files;
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, SanType, date_time_ymd};
-use squall_raft::server::network::Tls;
+use squall_raft::server::dialling::Trouble;
+use squall_raft::server::network::{Denial, Network, Tls};
+
+use crate::setup::{connect, eventually};
 
 struct Authority(CertifiedIssuer<'static, KeyPair>);
 
@@ -54,5 +57,14 @@ impl Authority {
 
     fn tls(&self, who: &str) -> Tls {
         self.trusted_by(&self.issue(who))
+    }
+}
+
+/// The cause for which a client of member 1 is refused.
+async fn denial(network: impl Network, address: &str) -> Denial {
+    let client = connect(network, address);
+    match eventually("a failed handshake", || client.trouble()).await {
+        Trouble::Denied { cause, .. } => cause,
+        trouble => panic!("found {trouble:?}, expected a denial"),
     }
 }
