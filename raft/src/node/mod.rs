@@ -14,6 +14,7 @@ mod compaction;
 mod draft;
 mod identity;
 mod intake;
+mod log_store;
 mod log_time;
 #[cfg(feature = "mutants")]
 mod mutants;
@@ -307,7 +308,7 @@ impl<S: StateMachine> Node<S> {
                 if let NodePhase::Running(running) = &mut self.phase {
                     running.give_up_what_was_passed_on(out);
                 }
-                out.push(Effect::Halt { reason: error.reason() });
+                out.push(Effect::Halt { reason: self.store.stop().map_or(error.reason(), |stop| stop.reason) });
                 self.phase = NodePhase::Halted(Some(Box::new(error)));
             }
         }

@@ -11,8 +11,9 @@
 //!     idle ----------------> busy -+-------> leaving --- the operation ends ---> released
 //! ```
 //!
-//! Not here: the operations ([`super::files`]).
+//! A user's stores work on this thread, too. Not here: the operations ([`super::files`]).
 
+use std::io;
 use std::path::PathBuf;
 use std::sync::mpsc;
 use std::sync::{Arc, Condvar, Mutex};
@@ -23,7 +24,7 @@ use tokio::sync::oneshot;
 
 use super::env::AboutDisk;
 use super::files::{Disk as _, Files, Leaving};
-use super::stores::MemDisk;
+use super::stores::{GivenStores, LogOp, LogReply, MemDisk};
 use super::tasks::lock;
 use crate::process::{DiskError, DiskOp, DiskReply};
 
@@ -50,6 +51,7 @@ struct DiskQueue {
     /// The path of the folder, or the name of one in memory.
     folder: PathBuf,
     is_in_memory: bool,
+    stores: GivenStores,
     state: Mutex<QueueState>,
     /// The error of the last operation that failed.
     failure: Mutex<Option<String>>,
@@ -83,9 +85,9 @@ enum FolderUse {
 }
 
 #[derive(Debug)]
-struct Job {
-    op: DiskOp,
-    done: oneshot::Sender<DiskResult>,
+enum Job {
+    Disk(DiskOp, oneshot::Sender<DiskResult>),
+    Log(LogOp, oneshot::Sender<io::Result<LogReply>>),
 }
 
 impl DiskThread {
@@ -100,16 +102,29 @@ impl DiskThread {
     fn on(folder: PathBuf, files: Volume) -> Self {
         let is_in_memory = matches!(files, Volume::Memory(_));
         let state = Mutex::new(QueueState { files: FolderUse::Idle(files), jobs: None });
-        let queue = DiskQueue { folder, is_in_memory, state, failure: Mutex::default(), released: Condvar::new() };
+        let (stores, failure, released) = Default::default();
+        let queue = DiskQueue { folder, is_in_memory, stores, state, failure, released };
         Self(Arc::new(Handle(Arc::new(queue))))
     }
 
     /// Carries out one operation, after all earlier ones. It continues even if nobody waits for it any more.
     pub(super) async fn execute(&self, op: DiskOp) -> DiskResult {
         let (done, ended) = oneshot::channel();
-        self.0.0.hand_over(Job { op, done })?;
+        self.0.0.hand_over(Job::Disk(op, done))?;
         // The thread has panicked. The state of the disk is unknown, so it cannot be relied on.
         ended.await.unwrap_or(Err(DiskError::Io))
+    }
+
+    /// Like [`Self::execute`], for an operation of the log store.
+    pub(super) async fn run(&self, op: LogOp) -> io::Result<LogReply> {
+        let (done, ended) = oneshot::channel();
+        // A job that is refused is dropped, which ends the wait.
+        let _ = self.0.0.hand_over(Job::Log(op, done));
+        ended.await.unwrap_or_else(|_| Err(io::Error::other("its thread does not run")))
+    }
+
+    pub(super) fn stores(&self) -> &GivenStores {
+        &self.0.0.stores
     }
 
     pub(super) fn about(&self) -> AboutDisk {
@@ -145,15 +160,37 @@ impl DiskQueue {
     /// The main loop of the thread.
     fn work(&self, queue: &mpsc::Receiver<Job>) {
         let _end = End(self);
-        for Job { op, done } in queue {
+        for job in queue {
             let Some(mut files) = self.take() else { return };
-            let result = match &mut files {
-                Volume::Real(files) => self.carry_out(files, &op, &done),
-                Volume::Memory(disk) => disk.execute(&op),
-            };
-            self.put_back(files);
-            // The caller may be gone.
-            let _ = done.send(result);
+            // The caller may be gone when the result is sent.
+            match job {
+                Job::Disk(op, done) => {
+                    let result = self.route(&mut files, &op, &done);
+                    self.put_back(files);
+                    let _ = done.send(result);
+                }
+                Job::Log(op, done) => {
+                    let result = self.stores.run(&op);
+                    self.put_back(files);
+                    let _ = done.send(result);
+                }
+            }
+        }
+    }
+
+    /// Carries out an operation in the folder, or in the snapshot store. A listing needs both.
+    fn route(&self, files: &mut Volume, op: &DiskOp, done: &oneshot::Sender<DiskResult>) -> DiskResult {
+        let is_of_store = self.stores.takes(op);
+        if is_of_store && *op != DiskOp::List {
+            return self.stores.execute(op, Vec::new());
+        }
+        let reply = match files {
+            Volume::Real(files) => self.carry_out(files, op, done)?,
+            Volume::Memory(disk) => disk.execute(op)?,
+        };
+        match reply {
+            DiskReply::Files(files) if is_of_store => self.stores.execute(op, files),
+            reply => Ok(reply),
         }
     }
 
@@ -176,7 +213,8 @@ impl DiskQueue {
         }
         let last = std::mem::replace(&mut state.files, FolderUse::Released);
         drop(state);
-        // The files come first: a start that waits for the end of `leaving` then locks the folder.
+        // The stores and the files come first: a start that waits for the end of `leaving` then opens them.
+        self.stores.close();
         drop(files);
         if let FolderUse::Leaving(leaving) = last {
             drop(leaving);
@@ -231,6 +269,9 @@ impl DiskQueue {
         };
         drop(state);
         self.released.notify_all();
+        if before.is_some() {
+            self.stores.close();
+        }
         drop(before);
     }
 }

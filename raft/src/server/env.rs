@@ -16,7 +16,8 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::network::Role;
 use crate::process::{DiskError, DiskOp, DiskReply};
-use crate::types::LocalTime;
+use crate::store::log_store::{LogOp, LogReply};
+use crate::types::{ClusterId, LocalTime};
 
 /// Tasks, time, byte streams, one disk and randomness.
 pub trait Env: Clone + Send + Sync + 'static {
@@ -99,6 +100,26 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// A second queue to the same folder, if there is one. The driver then reads and writes snapshots there, so that the log does not
     /// wait for them. No file is used in both queues.
     fn disk_beside(&self) -> Option<Self> {
+        None
+    }
+
+    /// Returns whether log and vote are in a [`LogStore`](super::stores::LogStore), and not in the folder. An environment around
+    /// another one must pass on this method and the next three.
+    fn has_log_store(&self) -> bool {
+        false
+    }
+
+    /// [Runs](LogOp::run) an operation on that store. The driver starts one after the other.
+    fn log_store(&self, _op: LogOp) -> impl Future<Output = io::Result<LogReply>> + Send {
+        std::future::ready(Err(io::ErrorKind::Unsupported.into()))
+    }
+
+    /// Called when a server starts. A snapshot store must hold no snapshots of other clusters.
+    fn serve_cluster(&self, _cluster: ClusterId) {}
+
+    /// The reason why a snapshot store cannot be used, if there is one. The driver asks after a disk operation has failed, and then
+    /// halts the node. Must not wait.
+    fn snapshot_store_failure(&self) -> Option<String> {
         None
     }
 

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use crate::process::DiskError;
 use crate::store::StoreError;
+use crate::store::log_store::MARKER;
 use crate::types::NodeId;
 
 /// The reason why a server has halted. It is displayed as one line.
@@ -23,11 +24,19 @@ pub struct Halted {
     pub folder: Option<PathBuf>,
     /// The operating system's error of the last disk operation that failed, with file and offset.
     pub failure: Option<String>,
+    /// The failure of a user's log store or snapshot store, or the reason why it was refused.
+    pub store: Option<String>,
 }
 
 impl fmt::Display for Halted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "node {} has halted: {}", self.node, self.reason)?;
+        if let Some(cause) = &self.store {
+            return write!(f, ": {cause}");
+        }
+        if matches!(&self.error, Some(StoreError::UnknownFile { file }) if &*file.0 == MARKER) {
+            return write!(f, ": found {MARKER}; this folder was used with a log store, so start the node with that store");
+        }
         let is_disk = matches!(self.error, Some(StoreError::Disk { .. }));
         match (&self.failure, &self.error) {
             (Some(failure), _) if is_disk => write!(f, ": {failure}")?,
@@ -69,7 +78,14 @@ mod tests {
 
     fn halted(error: StoreError) -> Halted {
         let failure = Some("/data/it's/log/wal.log: cannot be synced: Input/output error".to_owned());
-        Halted { node: NodeId(2), reason: error.reason(), error: Some(error), folder: Some("/data/it's/log".into()), failure }
+        Halted {
+            node: NodeId(2),
+            reason: error.reason(),
+            error: Some(error),
+            folder: Some("/data/it's/log".into()),
+            failure,
+            store: None,
+        }
     }
 
     #[test]

@@ -57,6 +57,8 @@ mod applying;
 
 mod querying;
 
+mod storing;
+
 mod handshake;
 
 mod connection;
@@ -227,6 +229,10 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
 
         for (at, queue) in queues.into_iter().enumerate() {
             disk.spawn(run_disk(Arc::clone(&shared), at, queue));
+        }
+        if shared.env.has_log_store() {
+            let ops = shared.state().open_log_queue();
+            disk.spawn(Arc::clone(&shared).run_log_store(ops));
         }
         core.spawn(Arc::clone(&shared).keep_time());
         let hello = Hello { cluster, from: Some(me), to: me.node, boot: number };
@@ -434,6 +440,9 @@ where
             Begun::begin(op, env.disk(what)).await
         };
         let (op, result) = under_way.end().await;
+        if result.is_err() {
+            shared.check_snapshot_store();
+        }
         let is_stopped = poll_fn(|context| Poll::Ready(stops.as_mut().poll(context).is_ready())).await;
         let looks_ahead = !is_stopped;
         #[cfg(feature = "mutants")]

@@ -18,11 +18,11 @@ use super::disk_thread::DiskThread;
 use super::env::{AboutDisk, Env, Listener, Task};
 use super::files::Files;
 use super::names::Names;
-use super::stores::MemDisk;
+use super::stores::{LogOp, LogReply, LogStore, MemDisk, SnapshotStore};
 use super::tasks::lock;
 use super::work_thread::WorkThread;
 use crate::process::{DiskError, DiskOp, DiskReply};
-use crate::types::LocalTime;
+use crate::types::{ClusterId, LocalTime};
 
 /// The system's send buffer for one connection. Control messages wait for no more than these bytes of bulk.
 const SEND_BUFFER_BYTES: u32 = 256 << 10;
@@ -80,6 +80,29 @@ impl Native {
     pub fn in_memory(disk: MemDisk) -> Self {
         let disk_beside = Some(DiskThread::in_memory(disk.clone()));
         Self { disk: Some(DiskThread::in_memory(disk)), disk_beside, ..Self::without_disk() }
+    }
+
+    /// Keeps log and vote in a store. The environment needs a disk all the same, which always belongs to this store. The store is
+    /// dropped when the server has ended.
+    #[must_use]
+    pub fn with_log_store(self, store: impl LogStore) -> Self {
+        if let Some(disk) = &self.disk {
+            disk.stores().give_log(Box::new(store));
+        }
+        self
+    }
+
+    /// Keeps snapshots in a store. The environment needs a disk all the same. The store is dropped when the server has ended.
+    #[must_use]
+    pub fn with_snapshot_store(self, store: impl SnapshotStore) -> Self {
+        if let Some(disk) = self.disk_of_snapshots() {
+            disk.stores().give_snapshots(Box::new(store));
+        }
+        self
+    }
+
+    fn disk_of_snapshots(&self) -> Option<&DiskThread> {
+        self.disk_beside.as_ref().or(self.disk.as_ref())
     }
 
     /// An environment for clients, which store nothing: every disk operation fails.
@@ -169,7 +192,7 @@ impl Env for Native {
     }
 
     async fn disk(&self, op: DiskOp) -> Result<DiskReply, DiskError> {
-        match &self.disk {
+        match self.disk_of_snapshots().filter(|disk| disk.stores().takes(&op)).or(self.disk.as_ref()) {
             Some(disk) => disk.execute(op).await,
             None => Err(DiskError::Io),
         }
@@ -177,6 +200,22 @@ impl Env for Native {
 
     fn disk_beside(&self) -> Option<Self> {
         Some(Self { disk: Some(self.disk_beside.clone()?), ..self.clone() })
+    }
+
+    fn has_log_store(&self) -> bool {
+        self.disk.as_ref().is_some_and(|disk| disk.stores().has_log())
+    }
+
+    async fn log_store(&self, op: LogOp) -> io::Result<LogReply> {
+        self.disk.as_ref().ok_or(io::ErrorKind::Unsupported)?.run(op).await
+    }
+
+    fn serve_cluster(&self, cluster: ClusterId) {
+        self.disk_of_snapshots().into_iter().for_each(|disk| disk.stores().serve(cluster));
+    }
+
+    fn snapshot_store_failure(&self) -> Option<String> {
+        self.disk_of_snapshots()?.stores().failure()
     }
 
     fn about_disk(&self) -> AboutDisk {

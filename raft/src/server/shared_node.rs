@@ -35,6 +35,7 @@ use crate::node::request::{Refused, Reply, Request};
 use crate::node::{Backlog, Node, NodeConfig};
 use crate::observation::Observation;
 use crate::process::{Boot, DiskOp, Effect, Effects, Input, OpId, Process, RequestId};
+use crate::store::log_store::LogOp;
 use crate::types::{LocalTime, LogIndex, NodeId, Term};
 
 /// The state that all tasks of a server share.
@@ -69,8 +70,8 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     pub(super) members_changed: Notify,
     /// Notified when there has been no leader for long.
     pub(super) leaderless: Notify,
-    /// Notified when the tasks of the disk must end, one for each queue.
-    pub(super) disk_stops: [Notify; 2],
+    /// Notified when the tasks of the disk must end, one for each queue and one for the log store.
+    pub(super) disk_stops: [Notify; 3],
     /// A channel that closes when the state machine is dropped. Fields are dropped in their order, so this must be the last.
     alive: (mpsc::Sender<()>, mpsc::Receiver<()>),
 }
@@ -86,6 +87,8 @@ pub(super) struct NodeState<S: StateMachine> {
     pub(super) node: Node<S>,
     pub(super) effects: Effects<Node<S>>,
     pub(super) tap: Box<dyn Tap<S>>,
+    /// The queue to the log store, if there is one.
+    pub(super) log_queue: Option<mpsc::Sender<(OpId, LogOp)>>,
     /// One entry for each peer.
     pub(super) lanes: BTreeMap<NodeId, Arc<Lanes>>,
     /// The index and the term of the members that were looked at last.
@@ -157,7 +160,9 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let bug = config.raft.bug;
         let me = config.raft.me.node;
         let leadership = Leadership::new(boot.now, config.raft.timing.election_timeout_max_ns);
-        let mut node = Node::boot(config, boot, &mut effects);
+        env.serve_cluster(config.raft.cluster);
+        let boot_node = if env.has_log_store() { Node::boot_with_log_store } else { Node::boot };
+        let mut node = boot_node(config, boot, &mut effects);
         node.answer_when_asked();
         node.apply_when_asked();
         node.expect_meetings();
@@ -168,6 +173,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             node,
             effects,
             tap,
+            log_queue: None,
             lanes,
             members_since,
             open,
@@ -407,6 +413,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             }
         }
         state.effects = effects;
+        state.queue_log_ops();
         for (id, query) in state.node.take_answerable() {
             if let Some(reply_to) = state.open.remove(&id) {
                 reply_to.send(Answer::Query(id, query));
@@ -456,7 +463,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
     fn describe(&self, state: &NodeState<S>, reason: &'static str) -> Halted {
         let AboutDisk { folder, failure } = self.env.about_disk();
-        Halted { node: self.me, reason, error: state.node.store_error().cloned(), folder, failure }
+        let store = state.node.log_store_failure().map(str::to_owned).or_else(|| self.env.snapshot_store_failure());
+        Halted { node: self.me, reason, error: state.node.store_error().cloned(), folder, failure, store }
     }
 
     fn set_alarm(&self, state: &NodeState<S>) {

@@ -16,7 +16,7 @@ use crate::process::{DiskOp, FileName};
 use crate::types::{LogId, LogIndex};
 
 /// Upper limit of waiting requests. Further ones are dropped, and their callers ask again.
-const WANTED_MAX: usize = 64;
+pub(super) const WANTED_MAX: usize = 64;
 
 /// Upper limit of one read, unless a single frame is longer. An append carries as much by default.
 const READ_BYTES: u64 = 1 << 20;

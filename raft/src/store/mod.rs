@@ -16,13 +16,13 @@
 //! Not here: the meaning of the values ([`crate::core`]), the disk that executes the operations.
 //! Read next: [`mod@format`] for the bytes; [`reader`] and [`recovery`] for their check after a crash; [`wal`] for writing;
 //! [`places`] for finding entries again; `mending` for damaged ones; [`inspect`] and [`repair`] for tools that examine a log;
-//! [`revival`] for a new cluster that begins with one.
+//! [`revival`] for a new cluster that begins with one; [`log_store`] for a user's store in the place of the segments.
 
 use self::snapshot::SnapshotHeader;
 use crate::config::{Config, Limits, Log, PIECE_BYTES_MAX};
 use crate::entry::{Entry, HardState, Payload, StoredEntry};
 use crate::log_view::{LogView, View};
-use crate::process::{DiskOp, OpId};
+use crate::process::{DiskOp, FileName, OpId};
 use crate::types::{ClusterId, IoId, LogId, Peer};
 
 pub mod error;
@@ -57,6 +57,10 @@ pub mod recovery;
 mod mending;
 
 pub mod wal;
+
+pub mod log_store;
+
+pub(crate) mod blocking;
 
 pub mod inspect;
 
@@ -191,6 +195,13 @@ pub struct Recovered {
 }
 
 impl Recovered {
+    /// Takes the snapshots from a later listing, if the log has just begun. A snapshot store may have been seeded since.
+    pub(crate) fn adopt_seed(&mut self, files: &[(FileName, u64)]) {
+        if self.snapshots.is_empty() && self.log.last() == LogId::default() {
+            self.snapshots.extend(files.iter().filter_map(|(file, bytes)| Some((snapshot::parse_name(file)?, *bytes))));
+        }
+    }
+
     /// The entries, if all of them have their payloads in memory.
     ///
     /// # Errors

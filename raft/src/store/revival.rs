@@ -20,15 +20,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 use thiserror::Error;
 
+use super::blocking::BlockingWal;
 use super::snapshot::{Records, SnapshotFault, SnapshotHeader, aside_name, draft_name, file_name, put_record};
-use super::wal::Wal;
 use super::{Identity, Options, Recovered, StoreError, StoreEvent};
 use crate::applier::snapshot::{is_last, is_of_witness};
 use crate::entry::{Entry, HardState, Payload, Persist};
 use crate::log_view::{LogView, View};
 use crate::membership::Configuration;
-use crate::process::{DiskError, DiskOp, DiskReply, FileName, OpId};
-use crate::types::{BootNumber, ClusterId, IoId, LogId, LogIndex, Peer, Term};
+use crate::process::{DiskError, DiskOp, DiskReply, FileName};
+use crate::types::{BootNumber, ClusterId, LogId, LogIndex, Peer, Term};
 
 /// Carries out an operation in a folder, and returns when it has ended.
 pub type Execute<'a> = dyn FnMut(&DiskOp) -> Result<DiskReply, DiskError> + 'a;
@@ -76,7 +76,7 @@ pub enum RevivalError {
 pub struct Survivor {
     options: Options,
     /// The old log. The folder never sees its changes.
-    store: Store,
+    store: BlockingWal,
     changes: Changes,
     hard_state: HardState,
     log: LogView,
@@ -96,7 +96,7 @@ impl Survivor {
         let options = Options { initialize: false, ..options };
         let mut changes = Changes::default();
         // No boot has this number. It only appears in names of files that stay in memory.
-        let (store, recovered) = Store::boot(options, BootNumber(0), &mut |op| changes.execute(op, old))?;
+        let (store, recovered) = BlockingWal::boot(options, BootNumber(0), &mut |op| changes.execute(op, old))?;
         let Recovered { hard_state, log, snapshots, .. } = recovered;
         let mut fitting: Vec<LogId> = snapshots.into_iter().map(|(last, _)| last).collect();
         fitting.retain(|last| log.holds(*last) || last.index > log.last().index);
@@ -179,7 +179,7 @@ impl Survivor {
         let node = self.options.identity.me.node;
         let identity = Identity { cluster, me: Peer { node, ..Peer::default() } };
         let alone = Configuration::of_voters([node]).expect("one voter");
-        let (mut store, _) = Store::boot(Options { identity, initialize: true, ..self.options }, boot, new)?;
+        let (mut store, _) = BlockingWal::boot(Options { identity, initialize: true, ..self.options }, boot, new)?;
         if let Some(header) = &self.snapshot {
             let last = header.last;
             let header = SnapshotHeader { cluster, members: alone.clone(), ..header.clone() };
@@ -234,58 +234,6 @@ fn members(log: &LogView, behind: LogIndex) -> Option<Configuration> {
         _ => None,
     });
     named.last().cloned()
-}
-
-/// A store whose operations are carried out one after the other.
-#[derive(Debug)]
-struct Store {
-    wal: Wal,
-    out: Vec<(OpId, DiskOp)>,
-    last: IoId,
-}
-
-impl Store {
-    fn boot(options: Options, boot: BootNumber, disk: &mut Execute<'_>) -> Result<(Self, Recovered), StoreError> {
-        let mut out = Vec::new();
-        let wal = Wal::boot(options, boot, &mut out);
-        let mut store = Self { wal, out, last: IoId { boot, seq: 0 } };
-        match store.run(disk)? {
-            StoreEvent::Recovered(recovered) => Ok((store, recovered)),
-            event => unreachable!("a boot ends with the log: {event:?}"),
-        }
-    }
-
-    /// Writes a value. It is durable on return.
-    fn persist(&mut self, what: Persist, disk: &mut Execute<'_>) -> Result<(), StoreError> {
-        self.write(disk, |wal, id| wal.persist(id, what))
-    }
-
-    fn write(&mut self, disk: &mut Execute<'_>, what: impl FnOnce(&mut Wal, IoId)) -> Result<(), StoreError> {
-        self.last.seq += 1;
-        let id = self.last;
-        let event = self.act(disk, |wal| what(wal, id))?;
-        assert_eq!(event, StoreEvent::Durable(id), "one value at a time");
-        Ok(())
-    }
-
-    fn act(&mut self, disk: &mut Execute<'_>, what: impl FnOnce(&mut Wal)) -> Result<StoreEvent, StoreError> {
-        what(&mut self.wal);
-        self.wal.flush(&mut self.out);
-        self.run(disk)
-    }
-
-    /// Carries out operations until the store reports something.
-    fn run(&mut self, disk: &mut Execute<'_>) -> Result<StoreEvent, StoreError> {
-        loop {
-            let (op, what) = self.out.pop().expect("an operation is under way");
-            let result = disk(&what);
-            match self.wal.disk_done(op, result, &mut self.out) {
-                Some(StoreEvent::Failed(error)) => return Err(error),
-                Some(event) => return Ok(event),
-                None => {}
-            }
-        }
-    }
 }
 
 /// The writes of a recovery, in order. They are kept in memory, and later reads see them.

@@ -6,7 +6,7 @@
 //! | there | here |
 //! | --- | --- |
 //! | `StartNode(id, peers, election, heartbeat)` | [`RawNode::start`] with a [`Config`] and [`Ticks`] |
-//! | `RestartNode` | [`RawNode::restart`] from [`MemStorage`], which holds only persisted data |
+//! | `RestartNode` | [`RawNode::restart`] from [`MemStorage`], which holds only persisted data; [`RawNode::restart_from`] any [`Storage`] |
 //! | `Step`, `Tick`, `Propose`, `ReadIndex`, `Campaign` | the same in lower case; a refusal is a return value |
 //! | `Ready`, `Advance` | [`RawNode::ready`], [`RawNode::advance`] |
 //! | `MsgStorageAppend` and its responses | [`Batch::persisted`], [`RawNode::persisted`] |
@@ -81,6 +81,10 @@ mod pending;
 
 mod storage;
 
+mod start;
+
+mod durable;
+
 mod operators;
 
 mod snapshots;
@@ -90,10 +94,12 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use thiserror::Error;
 
+pub use self::durable::Storage;
 pub use self::operators::{OperatorError, OperatorOutcome};
 use self::pending::{Pending, reuse};
 use self::snapshots::Snapshots;
 pub use self::snapshots::{Snapshot, SnapshotError};
+pub use self::start::Start;
 pub use self::storage::{Batch, MemStorage, Persisted, Write};
 use crate::config::{Config, ConfigError, Timing};
 use crate::core::{Core, Input, Proposal, Proposals, RequestError, Restored};

@@ -137,13 +137,13 @@ impl Persisted {
 
 /// A storage in memory, with the usual queries.
 ///
-/// A node is restarted from it. A caller with a disk first reads its writes back into one.
+/// A node is restarted from it. A caller with a disk uses another [`Storage`](super::Storage), or reads its writes back into this one.
 #[derive(Clone, Debug, Default)]
 pub struct MemStorage {
     start: Option<(Config, BootNumber)>,
     hard_state: HardState,
-    snapshot: Option<Arc<Snapshot>>,
-    log: LogView,
+    pub(super) snapshot: Option<Arc<Snapshot>>,
+    pub(super) log: LogView,
 }
 
 impl MemStorage {

@@ -146,6 +146,7 @@ impl Opening {
     }
 
     fn listed(&mut self, files: &[(FileName, u64)]) {
+        self.recovered.adopt_seed(files);
         for which in 0..2 {
             self.lengths[which] = files.iter().find(|(file, _)| *file == name(which)).map(|(_, len)| *len);
             if let Some(len) = self.lengths[which].filter(|len| *len > 0) {

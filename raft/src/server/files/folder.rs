@@ -289,7 +289,7 @@ fn name_anew(folder: &Path, log: &Path) -> Result<(), OpenError> {
 }
 
 /// Makes the path to this folder durable. Some folders above it may be new, made by this start or by one that was killed.
-fn sync_above(folder: &Path) -> Result<(), Failure> {
+pub(super) fn sync_above(folder: &Path) -> Result<(), Failure> {
     for above in above_on_its_file_system(folder)? {
         match File::open(above).and_then(|above| above.sync_all()) {
             Ok(()) => {}

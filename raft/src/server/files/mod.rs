@@ -27,6 +27,8 @@ mod recorder;
 
 mod place;
 
+mod snapshots;
+
 #[cfg(test)]
 mod tests;
 
@@ -38,6 +40,7 @@ pub(super) use leaving::{Leaving, wait_for};
 pub use place::{Held, Place, ReadOnly};
 pub use real::Files;
 pub use recorder::{Executed, Recorder};
+pub use snapshots::FolderSnapshots;
 
 use crate::process::{DiskError, DiskOp, DiskReply};
 
@@ -78,6 +81,12 @@ impl Failure {
     /// nothing was done.
     pub(super) fn is_of_too_many_files(&self) -> bool {
         open::is_of_too_many_files(&self.source)
+    }
+}
+
+impl From<Failure> for io::Error {
+    fn from(failure: Failure) -> Self {
+        Self::new(failure.source.kind(), failure)
     }
 }
 

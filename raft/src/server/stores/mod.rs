@@ -1,5 +1,32 @@
 //! Other places than a real folder for a node's log, vote and snapshots.
+//!
+#![doc = include_str!("../../../docs/stores.md")]
 
 mod mem_disk;
 
+mod mem_log;
+
+mod snapshots;
+
+mod mem_snapshots;
+
+mod shared_snapshots;
+
+mod snapshot_files;
+
+mod given;
+
+mod check;
+
+mod file_log;
+
+pub use self::check::{ContractError, check_log_store, check_snapshot_store};
+pub use self::file_log::FileLog;
+pub(super) use self::given::GivenStores;
 pub use self::mem_disk::MemDisk;
+pub use self::mem_log::MemLog;
+pub use self::mem_snapshots::{DiscardSnapshots, MemSnapshots};
+pub use self::shared_snapshots::SharedSnapshots;
+pub use self::snapshots::{SnapshotSink, SnapshotStore, open_snapshot};
+pub use super::files::FolderSnapshots;
+pub use crate::store::log_store::{LogBatch, LogOp, LogReply, LogStore};

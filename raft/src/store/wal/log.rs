@@ -59,7 +59,7 @@ struct Written {
 
 /// A value in the stream.
 #[derive(Clone, Debug)]
-pub(super) enum Item {
+pub(in crate::store) enum Item {
     Persist(Persist),
     /// With the first record of the snapshot that has the removed entries, if it is known.
     Purge {

@@ -14,18 +14,22 @@
 //!            + full segments without entries that count: remove them, sync the folder
 //! ```
 //!
-//! Not here: the choice of the next write (`log`), the bytes ([`super::format`]), the boot ([`super::recovery`]).
+//! Not here: the choice of the next write (`log`), the bytes ([`super::format`]), the boot ([`super::recovery`]), a user's
+//! store in the place of the segments (`outside`).
 
 mod audit;
 mod folder_syncs;
 mod log;
+mod outside;
 mod zeroing;
 
 use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use self::log::{Item, Log};
+pub(super) use self::log::Item;
+use self::log::Log;
+use self::outside::Outside;
 use super::fetch::Fetched;
 use super::recovery::{Next, Open, Recovery};
 use super::{Options, Output, StoreError, StoreEvent};
@@ -84,6 +88,8 @@ struct Ahead {
 enum WalState {
     Recovering(Box<Recovery>),
     Open(Box<Log>),
+    /// The log is in a user's store.
+    Outside(Box<Outside>),
     /// Stopped for good.
     Poisoned,
 }
@@ -92,6 +98,10 @@ impl Wal {
     /// Starts to read the folder. The node must not act before [`StoreEvent::Recovered`].
     pub fn boot(options: Options, boot: BootNumber, out: &mut impl Output) -> Self {
         let (recovery, first) = Recovery::start(options, boot);
+        Self::begin(options, boot, WalState::Recovering(Box::new(recovery)), first, out)
+    }
+
+    fn begin(options: Options, boot: BootNumber, state: WalState, first: DiskOp, out: &mut impl Output) -> Self {
         let mut wal = Self {
             options,
             boot,
@@ -101,7 +111,7 @@ impl Wal {
             mending: None,
             ahead: None,
             folder_syncs: VecDeque::new(),
-            state: WalState::Recovering(Box::new(recovery)),
+            state,
         };
         wal.start(first, out);
         wal
@@ -144,6 +154,7 @@ impl Wal {
                 log.note_queued(id, &item);
                 log.queue.push((id, item));
             }
+            WalState::Outside(outside) => outside.push(id, item),
             WalState::Poisoned => {}
             WalState::Recovering(_) => panic!("nothing can be persisted before the log is recovered"),
         }
@@ -160,6 +171,7 @@ impl Wal {
     pub fn fetch(&mut self, id: LogId) {
         match &mut self.state {
             WalState::Open(log) => log.fetch.want(id),
+            WalState::Outside(outside) => outside.log_mut().into_iter().for_each(|log| log.want(id.index)),
             WalState::Poisoned => {}
             WalState::Recovering(_) => panic!("nothing can be read back before the log is recovered"),
         }
@@ -177,8 +189,10 @@ impl Wal {
     /// called at the end of each input.
     #[inline]
     pub fn flush(&mut self, out: &mut impl Output) {
-        if matches!(&self.state, WalState::Open(log) if log.has_work()) {
-            self.start_next(out);
+        match &self.state {
+            WalState::Open(log) if log.has_work() => self.start_next(out),
+            WalState::Outside(_) => self.flush_outside(),
+            WalState::Open(_) | WalState::Recovering(_) | WalState::Poisoned => {}
         }
     }
 
@@ -228,6 +242,7 @@ impl Wal {
     #[must_use]
     pub fn has_queued(&self) -> bool {
         matches!(&self.state, WalState::Open(log) if !log.queue.is_empty())
+            || self.outside_log().is_some_and(|log| !log.queue.is_empty())
     }
 
     /// Returns whether the operation is the write under way, or a part of it.
@@ -244,12 +259,12 @@ impl Wal {
 
     /// The end of the log, as an offset in its last segment; 0 before it is recovered.
     pub(crate) fn end(&self) -> u64 {
-        if let WalState::Open(log) = &self.state { log.end() } else { 0 }
+        if let WalState::Open(log) = &self.state { log.end() } else { self.outside_log().map_or(0, |log| log.written_bytes) }
     }
 
     /// The number of durable batches since the log began; 0 before it is recovered.
     pub(crate) fn batches(&self) -> u64 {
-        if let WalState::Open(log) = &self.state { log.batches() } else { 0 }
+        if let WalState::Open(log) = &self.state { log.batches() } else { self.outside_log().map_or(0, |log| log.batches()) }
     }
 
     /// Number of segments in the log; 0 before it is recovered.
@@ -312,6 +327,7 @@ impl Wal {
                 }
                 event
             }),
+            WalState::Outside(_) => Ok(self.folder_done(result, out)),
             WalState::Poisoned => Ok(None),
         };
         outcome.unwrap_or_else(|error| Some(self.fail(error)))
