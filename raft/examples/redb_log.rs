@@ -13,7 +13,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use bytes::Bytes;
-use redb::{Database, ReadableDatabase as _, TableDefinition};
+use redb::{Database, ReadableDatabase as _, ReadableTable as _, TableDefinition};
 use squall_raft::applier::kv::{Answer, Kv, Operation};
 use squall_raft::server::limits::Limits;
 use squall_raft::server::stores::{LogBatch, LogStore, check_log_store};

@@ -10,7 +10,7 @@ use squall_raft::server::stores::{
 use squall_raft::types::LogId;
 use squall_raft::{ClusterId, Configuration, NodeId};
 
-use crate::setup::{CLUSTER, Member, Running, folder, halt_of, has, in_time, snapshot, span, until, write};
+use crate::setup::{CLUSTER, Member, Running, folder, halt_of, has, snapshot, span, until, write};
 
 fn lasts(store: &(impl SnapshotStore + Clone)) -> Vec<LogId> {
     store.clone().list().unwrap().into_iter().map(|(last, _)| last).collect()
@@ -28,6 +28,27 @@ fn change(store: &mut impl SnapshotStore, last: LogId, change: impl FnOnce(&mut 
 
 async fn start_on(member: &Member, store: impl SnapshotStore) -> Running {
     member.start_in(member.env().with_snapshot_store(store), member.disk.next_boot()).await
+}
+
+/// Asks for a change until it shows. The answer may come much later.
+async fn change_members(servers: &[&Running], change: Change, shows: impl FnMut() -> bool) {
+    let ask = async {
+        for server in servers.iter().cycle() {
+            server.call(Request::Change(change.clone())).await;
+            tokio::time::sleep(std::time::Duration::from_millis(3)).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = until("a change of the members", shows) => {}
+        () = ask => {}
+    }
+}
+
+/// Returns whether a server knows of a voter, and of no change under way.
+fn votes(server: &Running, voter: u64) -> bool {
+    let is_settled = |members: &Configuration| members.is_voter(NodeId(voter)) && !members.is_joint();
+    server.look(|node| node.core().is_some_and(|core| is_settled(core.membership())))
 }
 
 /// Writes five keys, takes a snapshot, and ends the server when its purge is durable.
@@ -154,13 +175,7 @@ async fn a_new_node_restores_from_a_shared_store_without_the_leader() {
         assert_eq!(lasts(&of_new), [last]);
 
         let server = start_on(&leader, store(&of_leader)).await;
-        in_time("a new voter", async {
-            while server.look(|node| node.core().is_none_or(|core| !core.membership().is_voter(NodeId(2)))) {
-                server.call(Request::Change(Change::default().voter(NodeId(2)))).await;
-                tokio::time::sleep(std::time::Duration::from_millis(3)).await;
-            }
-        })
-        .await;
+        change_members(&[&server], Change::default().voter(NodeId(2)), || votes(&server, 2)).await;
         write(&leader.client(), 5..10).await;
         has(&joiner, 0..10).await;
         drop(joiner);
@@ -185,4 +200,31 @@ fn a_folder_loses_its_unfinished_snapshots_and_no_other_files() {
     assert_eq!(std::fs::read_dir(&path).unwrap().count(), 1);
     assert!(sink.publish().unwrap_err().to_string().contains("cannot be renamed"));
     assert!(FolderSnapshots::new(path.join("notes-1")).unwrap_err().to_string().contains("notes-1: cannot be made"));
+}
+
+#[tokio::test]
+async fn a_renewed_member_starts_from_a_shared_snapshot_of_its_earlier_incarnation() {
+    let members: [Member; 3] = Member::voters().map(Member::with_log);
+    let shared = MemSnapshots::new();
+    let start = async |member: &Member| start_on(member, SharedSnapshots::new(MemSnapshots::new(), shared.clone())).await;
+    let [first, second, third] = [start(&members[0]).await, start(&members[1]).await, start(&members[2]).await];
+    let client = members[0].client();
+    write(&client, 0..5).await;
+    has(&third, 0..5).await;
+    snapshot(&third).await;
+    drop(third);
+
+    let incarnation = || first.look(|node| node.core().unwrap().membership().incarnation(NodeId(3)));
+    let members_before = first.look(|node| node.core().unwrap().membership().clone());
+    let renewal = Change::default().renewed(NodeId(3)).only_if(members_before);
+    change_members(&[&first, &second], renewal, || incarnation().0 > 0).await;
+    let mut renewed = Member { disk: Default::default(), ..members[2].clone() }.with_log();
+    renewed.raft.me.incarnation = incarnation();
+    let third = start(&renewed).await;
+    write(&client, 5..10).await;
+    has(&third, 0..10).await;
+    assert_eq!(span(&third).0, lasts(&shared)[0].index.0, "no other member has a snapshot");
+    change_members(&[&first, &second, &third], Change::default().voter(NodeId(3)), || votes(&third, 3)).await;
+    drop(second);
+    write(&client, 10..11).await;
 }
