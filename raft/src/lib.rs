@@ -1,26 +1,35 @@
-//! A Raft engine whose every decision is a deterministic state machine.
+//! A Raft engine: a replicated state machine with its log, snapshots and network.
 //!
-//! Inputs, local time and randomness are arguments. Messages, disk operations and answers are returned values. The state
-//! machines use no async, thread, clock, socket or file, so the same code serves in production and runs in simulation. A thin
-//! driver carries out the returned values (`server`, a feature).
+#![cfg_attr(all(feature = "server", unix), doc = include_str!("../README.md"))]
 //!
-//! Not here: simulated worlds (`squall-sim`) and checkers of histories (`squall-checkers`).
-//! Read next, in this order: the modules as they are declared below.
+//! # The engine below
+//!
+//! Every decision is a deterministic state machine. Inputs, local time and randomness are arguments. Messages, disk operations and
+//! answers are returned values. The state machines use no async, thread, clock, socket or file, so the same code serves in
+//! production and runs in simulation. A thin driver carries out the returned values (`server`, a feature).
+//!
+//! Not here: simulated worlds (`squall-sim`) and checkers of histories (`squall-checkers`). The published docs leave the inner
+//! modules out; `cargo doc` has them, and they are best read in the order of their declaration.
+
+#![cfg_attr(docsrs, feature(doc_cfg))]
 
 pub mod types;
 
 pub mod entry;
 
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod hash_encoding;
 
 mod deprecated;
 #[expect(deprecated, reason = "it stays for those who use it")]
 pub use deprecated::wire;
 
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod digest;
 
 mod checksum;
 
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod shared;
 
 pub mod process;
@@ -33,14 +42,20 @@ pub mod limit;
 
 pub mod message;
 
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod greeting;
 
 pub mod observation;
 
+pub mod status;
+
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod log_view;
 
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod store;
 
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod core;
 
 pub mod applier;
@@ -59,12 +74,20 @@ compile_error!(
 );
 
 #[cfg(feature = "mutants")]
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod mutants;
 
-pub use applier::StateMachine;
+pub use applier::{Applying, StateMachine};
 pub use config::Config;
 pub use membership::Configuration;
 pub use node::{Node, NodeConfig};
 #[cfg(all(feature = "server", unix))]
 pub use server::{Server, ServerConfig, cluster::ClusterClient, files::Folder, native::Native, tap::Tracing};
-pub use types::{ClusterId, NodeId};
+#[cfg(all(feature = "server", unix))]
+#[doc(inline)]
+pub use server::{
+    cluster::{Failure, Snapshot, Who},
+    handle::{BuildError, Builder, Consistency, Done, Event, Leadership, Machine, Overflow, Raft, Raw},
+};
+pub use status::Status;
+pub use types::{ClusterId, LogIndex, NodeId};

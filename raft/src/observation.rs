@@ -349,7 +349,7 @@ observations! {
     SnapshotTaken {
         /// The last entry that it covers.
         last: LogId,
-    } for Audience::Developers => {
+    } for Audience::Operators("has taken a snapshot") => {
         says(f): write!(f, "has a snapshot up to {last}"),
         hashed(sink): tagged_pair(sink, 22, last.term.0, last.index.0),
     }
@@ -411,7 +411,7 @@ observations! {
         index: LogIndex,
         /// Digest of the applier's whole state.
         digest: u64,
-    } for Audience::Developers => {
+    } for Audience::Operators("has restored its state from a snapshot") => {
         says(f): write!(f, "restores the state up to {index} ({digest:016x})"),
         hashed(sink): { tagged(sink, 26, index.0); sink.u64(digest) },
     }

@@ -85,6 +85,7 @@ pub const EDGES: &[Edge] = &[
     ),
     ("sim/src/arena/madsim/mod.rs", &[Ban::Threads], "asks whether a panic unwinds past it"),
     ("sim/src/arena/madsim/env.rs", &[Ban::Outside], "addresses of machines, which are names and no sockets"),
+    ("sim/src/arena/madsim/joins/mod.rs", &[Ban::Outside], "a test, which reads its seeds from the environment before it runs"),
     ("sim/src/campaign/sweep.rs", &[Ban::Threads, Ban::Clock], "threads and CPU time between runs, never inside of one"),
     ("sim/src/campaign/apart.rs", &[Ban::Threads], "a thread for a whole run, which has no other"),
     ("sim/src/campaign/panics.rs", &[Ban::Threads], "what a panic said, from the hook to the catch on the same thread"),

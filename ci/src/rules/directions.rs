@@ -12,10 +12,14 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("checkers", &[]),
     // This entry comes before `raft`, which contains its folder. It is a separate workspace, so that only a fuzzer builds it.
     ("raft/fuzz", &["squall-raft"]),
+    // Likewise. Its tests name itself, to turn the program on.
+    ("raft/ctl", &["squall-raft", "squall-checkers", "squall-ctl"]),
     ("raft", &[]),
-    ("sim", &["squall-raft", "squall-checkers"]),
+    ("sim", &["squall-raft", "squall-ctl", "squall-checkers"]),
     // This entry comes before `ci`, which contains its folder. It measures the product.
     ("ci/peers", &["squall-raft", "squall-sim"]),
+    // Likewise. It measures the handle beside etcd.
+    ("ci/etcd", &["squall-raft"]),
     // Likewise. It judges mutants of the engine.
     ("ci/storm", &["squall-sim"]),
     // Likewise. It runs the engine beside its last release.

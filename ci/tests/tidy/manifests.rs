@@ -71,8 +71,9 @@ fn profiles_check_overflow() {
 #[test]
 fn automation_stays_out_of_the_default_members() {
     let rule = manifests::keeps_default_members;
-    assert_eq!(lines(rule, "Cargo.toml", "[workspace]\ndefault-members = [\"raft\", \"sim\", \"checkers\"]\n"), NONE);
-    assert_eq!(lines(rule, "Cargo.toml", "[workspace]\ndefault-members = [\"raft\", \"sim\", \"checkers\", \"ci\"]\n"), [2]);
+    let with = |more: &str| format!("[workspace]\ndefault-members = [\"raft\", \"raft/ctl\", \"sim\", \"checkers\"{more}]\n");
+    assert_eq!(lines(rule, "Cargo.toml", &with("")), NONE);
+    assert_eq!(lines(rule, "Cargo.toml", &with(", \"ci\"")), [2]);
     assert_eq!(lines(rule, "Cargo.toml", "[workspace]\n"), [1]);
     assert_eq!(lines(rule, "raft/fuzz/Cargo.toml", "[workspace]\n"), NONE, "a package alone");
     assert_eq!(lines(rule, "raft/fuzz/Cargo.toml", "[workspace]\nmembers = [\"a\"]\n"), [2]);

@@ -23,7 +23,7 @@ use crate::digest::Digest;
 use crate::entry::Payload;
 use crate::hash_encoding::Sink;
 use crate::limit::{Bound, Limit};
-use crate::types::{Incarnation, LogIndex, SessionId};
+use crate::types::{Incarnation, LogId, LogIndex, SessionId, Term};
 
 /// A deterministic state machine whose commands, queries and answers are bytes.
 ///
@@ -33,6 +33,20 @@ pub trait StateMachine: Clone {
     /// Applies a command and answers it. Bytes that are no command must be answered too, because they are in the log
     /// and every replica applies them.
     fn apply(&mut self, command: &[u8]) -> Bytes;
+
+    /// Like [`Self::apply`], for a state machine that needs the place of the command in the log. The node calls this one.
+    #[inline]
+    fn apply_at(&mut self, at: &Applying, command: &[u8]) -> Bytes {
+        let _ = at;
+        self.apply(command)
+    }
+
+    /// The reason why the state machine cannot go on, such as a command of a newer version or a database that has failed. A server
+    /// then halts, and does not answer the command. The state machine must not change any more. The default is `None`.
+    #[inline]
+    fn failure(&self) -> Option<&str> {
+        None
+    }
 
     /// Answers a question without changing anything.
     fn query(&self, query: &[u8]) -> Bytes;
@@ -92,6 +106,24 @@ pub trait StateMachine: Clone {
     /// The note of the last [`Self::persist`]. The node starts from there and applies the rest of the log.
     fn persisted(&self) -> Option<Bytes> {
         None
+    }
+}
+
+/// The place of a command in the log. It is the same at all members, and at each replay.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Applying {
+    /// The index of its entry.
+    pub index: LogIndex,
+    /// The term of its entry.
+    pub term: Term,
+}
+
+impl Applying {
+    /// A place, for tests of a state machine.
+    #[must_use]
+    pub const fn new(index: LogIndex, term: Term) -> Self {
+        Self { index, term }
     }
 }
 
@@ -256,20 +288,26 @@ impl<S: StateMachine> Applier<S> {
         self.sessions.audit()
     }
 
+    /// Like [`Self::apply_entry`], for a caller that does not know the term. The state machine is told term 0.
+    pub fn apply(&mut self, index: LogIndex, payload: &Payload) -> Outcome {
+        self.apply_entry(LogId { term: Term(0), index }, payload)
+    }
+
     /// Applies the next entry.
     ///
     /// # Panics
-    /// If `index` does not directly follow [`Self::applied`]: an entry would be skipped or repeated.
-    pub fn apply(&mut self, index: LogIndex, payload: &Payload) -> Outcome {
+    /// If its index does not directly follow [`Self::applied`]: an entry would be skipped or repeated.
+    pub fn apply_entry(&mut self, LogId { term, index }: LogId, payload: &Payload) -> Outcome {
         assert_eq!(index, self.applied.next(), "entries are applied one by one, in order");
         self.applied = index;
         match payload {
-            Payload::Command(bytes) if self.witness.is_none() => self.apply_command(index, bytes),
+            Payload::Command(bytes) if self.witness.is_none() => self.apply_command(Applying { index, term }, bytes),
             Payload::Command(_) | Payload::Noop | Payload::Configuration(_) => Outcome::Internal,
         }
     }
 
-    fn apply_command(&mut self, index: LogIndex, bytes: &Bytes) -> Outcome {
+    fn apply_command(&mut self, at: Applying, bytes: &Bytes) -> Outcome {
+        let index = at.index;
         match Command::decode(bytes) {
             Some(Command::Register) => {
                 let session = SessionId(index.0);
@@ -277,7 +315,7 @@ impl<S: StateMachine> Applier<S> {
                 Outcome::Registered { session }
             }
             Some(Command::Session { session, sequence, first_outstanding, command }) => {
-                let carry_out = || self.machine.apply(command);
+                let carry_out = || self.machine.apply_at(&at, command);
                 match self.sessions.admit(index, session, sequence, first_outstanding, carry_out) {
                     Admission::New(output) => Outcome::Applied { session, sequence, output },
                     Admission::Repeated(output) => Outcome::Repeated { session, sequence, output },

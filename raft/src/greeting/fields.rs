@@ -34,6 +34,11 @@ impl Writer {
         self
     }
 
+    #[cfg(feature = "server")]
+    pub fn text(&mut self, text: &str) {
+        self.number(text.len() as u64).0.extend(text.as_bytes());
+    }
+
     pub fn optional<T>(&mut self, value: Option<T>, write: impl FnOnce(&mut Self, T)) {
         self.number(value.is_some().into());
         if let Some(value) = value {
@@ -87,6 +92,12 @@ impl Reader {
     pub fn members(&mut self) -> Option<Configuration> {
         let len = usize::try_from(self.number()?).ok().filter(|len| *len <= self.0.len())?;
         decode_configuration(&self.0.split_to(len), 0).ok()
+    }
+
+    #[cfg(feature = "server")]
+    pub fn text(&mut self) -> Option<String> {
+        let len = usize::try_from(self.number()?).ok().filter(|len| *len <= self.0.len())?;
+        String::from_utf8(self.0.split_to(len).into()).ok()
     }
 
     pub fn optional<T>(&mut self, read: impl FnOnce(&mut Self) -> Option<T>) -> Option<Option<T>> {

@@ -106,6 +106,14 @@ impl<S: StateMachine> Seat<S> {
         self.here().map_or(&self.bound, Applier::bound)
     }
 
+    /// Takes the applier out for the next job.
+    fn take(&mut self) -> Option<Applier<S>> {
+        let applier = self.applier.take()?;
+        self.job += 1;
+        (self.applied, self.bound) = (applier.applied(), *applier.bound());
+        Some(applier)
+    }
+
     /// Puts an applier in its place that was restored from a snapshot. A job that is under way counts no more.
     pub fn replace(&mut self, applier: Applier<S>) {
         *self = Self { job: self.job + 1, ..Self::new(applier) };
@@ -166,13 +174,18 @@ impl Applied {
     /// Applies an entry.
     #[inline]
     pub fn by<S: StateMachine>(applier: &mut Applier<S>, id: LogId, payload: &Payload) -> Self {
-        let outcome = applier.apply(id.index, payload);
+        let outcome = applier.apply_entry(id, payload);
         let (began, expired) = (applier.take_began(), applier.take_expired());
         Self { id, bytes: payload.len_bytes(), outcome, digest: applier.digest(), began, expired }
     }
 }
 
 impl<S: StateMachine> Job<S> {
+    #[cfg(feature = "server")]
+    pub(crate) const fn applier(&self) -> &Applier<S> {
+        &self.applier
+    }
+
     /// Applies the commands, at least one of them, until `goes_on` returns false. The others stay with the node.
     pub fn run(&mut self, mut goes_on: impl FnMut() -> bool) {
         if let Some(header) = self.saves.take() {
@@ -216,12 +229,25 @@ impl<S: StateMachine> Node<S> {
         self.lend()
     }
 
+    /// Takes the state machine out of the node for a read, as a job without commands. `None` if it is not there.
+    #[cfg(feature = "server")]
+    pub(crate) fn take_for_reading(&mut self) -> Option<Job<S>> {
+        let NodePhase::Running(running) = &mut self.phase else { return None };
+        let applier = running.seat.take()?;
+        Some(Job { number: running.seat.job, applier, saves: None, saved: None, entries: Vec::new(), done: Vec::new() })
+    }
+
+    /// The reason why the state machine cannot go on. The one of the settings speaks for those that are being restored.
+    #[cfg(feature = "server")]
+    #[inline]
+    pub(crate) fn machine_failure(&self) -> Option<&str> {
+        self.config.machine.failure().or_else(|| self.applier()?.machine().failure())
+    }
+
     fn lend(&mut self) -> Option<Job<S>> {
         let NodePhase::Running(running) = &mut self.phase else { return None };
         let Running { core, seat, snapshots, .. } = &mut **running;
-        let applier = seat.applier.take()?;
-        seat.job += 1;
-        (seat.applied, seat.bound) = (applier.applied(), *applier.bound());
+        let applier = seat.take()?;
         let saves = snapshots.may_take(seat.applied).then(|| header(&self.config.raft, core, seat.applied));
         Some(Job { number: seat.job, applier, saves, saved: None, entries: take(&mut seat.next), done: Vec::new() })
     }

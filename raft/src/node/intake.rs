@@ -78,6 +78,14 @@ impl<S: StateMachine> Node<S> {
                 out.push(Effect::Reply { to: id, reply: Reply::Members { since, members: members.clone() } });
                 return None;
             }
+            Request::Status => {
+                out.push(Effect::Reply { to: id, reply: Reply::Status(Box::new(self.status(now))) });
+                return None;
+            }
+            Request::ReadSnapshot { .. } => {
+                out.push(Effect::Reply { to: id, reply: Reply::Refused(Refused::NoSnapshot) });
+                return None;
+            }
             Request::Change(change) => {
                 match self.adapt(change) {
                     Err(node) => {

@@ -27,6 +27,7 @@ mod restore;
 mod schedule;
 mod shortage;
 mod snapshots;
+mod status;
 mod turns;
 mod under_way;
 mod waiting;

@@ -4,13 +4,15 @@
 //! unknown ([`Reply::Unknown`]). These are never mixed up, because clients act on the difference.
 
 use bytes::Bytes;
+use thiserror::Error;
 
 use crate::applier::Outcome;
 use crate::core::RequestError;
 use crate::core::handover::HandoverError;
 use crate::hash_encoding::{HashEncode, Sink};
 use crate::membership::{Change, ChangeError, Configuration};
-use crate::types::{LogIndex, NodeId, SessionId};
+use crate::status::Status;
+use crate::types::{LogId, LogIndex, NodeId, SessionId};
 
 /// A client's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -68,6 +70,15 @@ pub enum Request {
     Change(Change),
     /// Tell the members as this node's log names them now, committed or not.
     Members,
+    /// Tell how this node is. A server answers even if its node has halted.
+    Status,
+    /// An operator's request for the next bytes of a snapshot's file, for a backup. Only a server answers it.
+    ReadSnapshot {
+        /// The last entry that the snapshot covers.
+        last: LogId,
+        /// The offset in its file.
+        offset: u64,
+    },
 }
 
 /// A node's answer.
@@ -135,29 +146,43 @@ pub enum Reply {
         /// The members.
         members: Configuration,
     },
+    /// How the node is.
+    Status(Box<Status>),
+    /// Bytes of a snapshot's file; none behind its end.
+    SnapshotBytes(Bytes),
 }
 
 /// The reason why a request was refused. A refused request has no effect and never will have.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Refused {
     /// This node does not lead. Another one may.
+    #[error("the member does not lead{}", leader.map(|leader| format!(", and follows node {leader}")).unwrap_or_default())]
     NotLeader {
         /// The leader, as far as this node knows.
         leader: Option<NodeId>,
     },
     /// A limit is reached.
+    #[error("the member is busy")]
     Busy,
     /// The command exceeds the limit, or the answer to a query is longer than a message.
+    #[error("the request or its answer is too large")]
     TooLarge,
     /// The node is still reading its disk, or has stopped.
+    #[error("the member is starting, or has stopped")]
     NotReady,
+    /// The leader's state machine cannot read the command: it is one of another state machine, or of a newer version.
+    #[error("the leader's state machine cannot read it: it is one of another state machine, or of a newer version")]
+    Unreadable,
     /// The node leads, hears a leader, started a moment ago, has no vote, has a stalled disk or a damaged log, or is
     /// still writing its vote for itself.
+    #[error("the member may not campaign now: it leads, hears a leader, or cannot be elected")]
     MayNotCampaign,
     /// The snapshot could not be written, or the state machine has none. The node goes on without it.
+    #[error("the snapshot cannot be written or read, or the state machine has none")]
     NoSnapshot,
     /// The role of the sender does not allow this request. It needs an operator or a member.
+    #[error("the role in the certificate does not allow it; it needs an operator or a member")]
     NotAllowed,
 }
 
@@ -215,6 +240,11 @@ impl HashEncode for Request {
                 sink.bytes(query);
             }
             Self::Members => sink.u64(10),
+            Self::Status => sink.u64(11),
+            Self::ReadSnapshot { last, offset } => {
+                sink.pair(12, *offset);
+                sink.pair(last.term.0, last.index.0);
+            }
             Self::Campaign => sink.u64(3),
             Self::Snapshot => sink.u64(4),
             Self::HandOver { to, within_ns } => {
@@ -264,6 +294,15 @@ impl HashEncode for Reply {
             Self::Refused(Refused::Busy) => sink.u64(4),
             Self::Refused(Refused::TooLarge) => sink.u64(5),
             Self::Refused(Refused::NotReady) => sink.u64(6),
+            Self::Refused(Refused::Unreadable) => sink.u64(21),
+            Self::Status(status) => {
+                sink.u64(22);
+                sink.bytes(status.to_string().as_bytes());
+            }
+            Self::SnapshotBytes(bytes) => {
+                sink.u64(23);
+                sink.bytes(bytes);
+            }
             Self::Unknown => sink.u64(7),
             Self::SessionExpired => sink.u64(8),
             Self::Forgotten => sink.u64(9),

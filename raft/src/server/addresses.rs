@@ -7,6 +7,8 @@
 /// The addresses of one peer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Addresses {
+    /// The address that the peer or an operator has told. The log may not know it yet.
+    pub(super) heard: Option<String>,
     in_log: Option<String>,
     in_settings: Option<String>,
     /// The address at which the peer was reached last. Before the first dial that succeeds, the first one in the log.
@@ -17,7 +19,7 @@ pub(super) struct Addresses {
 impl Addresses {
     /// The addresses of a peer that counts as a member until the log is read.
     pub(super) const fn new(in_settings: Option<String>) -> Self {
-        Self { in_log: None, in_settings, last: None, is_member: true }
+        Self { heard: None, in_log: None, in_settings, last: None, is_member: true }
     }
 
     /// The address that the log names, or else the settings.
@@ -44,7 +46,9 @@ impl Addresses {
     /// The addresses to try. A node that is no member has none, but it may still dial.
     pub(super) fn to_dial(&self) -> Vec<String> {
         let mut all: Vec<String> = Vec::new();
-        for address in [self.named(), self.last.as_deref(), self.in_settings.as_deref()].into_iter().flatten() {
+        for address in
+            [self.heard.as_deref(), self.named(), self.last.as_deref(), self.in_settings.as_deref()].into_iter().flatten()
+        {
             if self.is_member && !all.iter().any(|known| known == address) {
                 all.push(address.to_owned());
             }

@@ -138,7 +138,7 @@ impl Room {
 /// The length of the state machine's output in bytes.
 pub(super) const fn bytes_of(reply: &Reply) -> usize {
     match reply {
-        Reply::Applied { output, .. } | Reply::Answered { output, .. } => output.len(),
+        Reply::Applied { output, .. } | Reply::Answered { output, .. } | Reply::SnapshotBytes(output) => output.len(),
         _ => 0,
     }
 }

@@ -7,12 +7,16 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, MutexGuard};
 
-use tokio::sync::OwnedSemaphorePermit;
+use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use super::env::Env;
 use super::shared_node::{NodeState, SharedNode};
 use crate::applier::StateMachine;
 use crate::node::{Job, Node};
+use crate::types::LogIndex;
+
+/// A result, or the payload of a panic.
+pub(super) type Caught<R> = Result<R, Box<dyn std::any::Any + Send>>;
 
 /// The time after which a job ends, even if more commands wait. Their clients need not wait for the rest.
 const JOB_NS: u64 = 5_000_000;
@@ -55,24 +59,55 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             })
         }));
         let _told = self.tell_of_panic();
+        let mut state = self.give_back(worked.ok());
+        state.applies = false;
+        drop(turn);
+        self.carry_out(self.env.now(), &mut state);
+    }
+
+    /// Runs a read on the thread of the state machine, so that consensus goes on meanwhile. The caller has the turn. Returns the last
+    /// entry that the state includes, too. Gives the read back if the state machine is not there.
+    ///
+    /// A read changes nothing, so its panic is the caller's and does not halt the node.
+    pub(super) fn read_beside<R, F>(&self, read: F) -> Result<oneshot::Receiver<(LogIndex, Caught<R>)>, F>
+    where
+        R: Send + 'static,
+        F: FnOnce(&S) -> R + Send + 'static,
+    {
+        let state = &mut *self.state();
+        let has_state = state.halted.is_none() && state.node.applier().is_some_and(|applier| applier.witness().is_none());
+        let Some(this) = self.this.upgrade().filter(|_| has_state) else { return Err(read) };
+        let Some(job) = state.node.take_for_reading() else { return Err(read) };
+        let (done, result) = oneshot::channel();
+        self.env.work(0..0, move || {
+            let result = (job.applier().applied(), catch_unwind(AssertUnwindSafe(|| read(job.applier().machine()))));
+            let _told = this.tell_of_panic();
+            let mut state = this.give_back(Some(Some(job)));
+            this.carry_out(this.env.now(), &mut state);
+            // The caller may have gone.
+            drop(done.send(result));
+        });
+        Ok(result)
+    }
+
+    /// Puts the state machine of a job back into the node. `worked` is `None` after a panic.
+    fn give_back(&self, worked: Option<Option<Job<S>>>) -> MutexGuard<'_, NodeState<S>> {
         let mut state = self.state();
         match worked {
-            Ok(Some(job)) if state.halted.is_none() => {
+            Some(Some(job)) if state.halted.is_none() => {
                 let (now, state) = (self.env.now(), &mut *state);
                 state.tap.applied(now);
                 state.node.finish(now, job, &mut state.effects);
             }
-            Ok(_) => {}
-            Err(_) => self.halt(&mut state, "a panic within the node"),
+            Some(_) => {}
+            None => self.halt(&mut state, "a panic within the node"),
         }
         // The next job would take the state machine again before they get the lock.
         while state.inspectors > 0 {
             self.back.notify_all();
             state = self.wait(state);
         }
-        state.applies = false;
-        drop(turn);
-        self.carry_out(self.env.now(), &mut state);
+        state
     }
 
     /// Gives read access to the node and its state machine. Waits for the job under way.

@@ -98,7 +98,8 @@ pub struct Client<E: Env> {
     /// Places for the requests that wait for an answer.
     places: Semaphore,
     trouble: Arc<Mutex<Option<Trouble>>>,
-    task: E::Task,
+    /// The lock only makes the client `Sync`.
+    task: Mutex<E::Task>,
 }
 
 /// A request that is not sent yet. The connection takes it to send it, and a caller that gives up takes it back.
@@ -118,7 +119,7 @@ type OpenRequests = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<Reply>>>>>;
 
 impl<E: Env> Drop for Client<E> {
     fn drop(&mut self) {
-        self.task.abort();
+        lock(&self.task).abort();
     }
 }
 
@@ -131,7 +132,7 @@ impl<E: Env> Client<E> {
         let places = Semaphore::new(options.requests_max);
         let trouble = Arc::default();
         let connector = Connector { env: env.clone(), options, questions, trouble: Arc::clone(&trouble) };
-        let task = env.spawn(connector.stay_connected());
+        let task = Mutex::new(env.spawn(connector.stay_connected()));
         Self { env, requests, places, trouble, task }
     }
 

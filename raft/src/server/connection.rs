@@ -50,6 +50,7 @@ where
     let Identified { stream, receiver, .. } = identified;
     let kinds = receiver.abilities().kinds.min(link.shared.limits.kinds);
     link.shared.meet(link.peer, kinds);
+    receiver.abilities().address.iter().for_each(|address| link.shared.hear_address(link.peer, address));
     let (read_half, write_half) = tokio::io::split(stream);
     let read_side = Arc::new(ReadSide { heard_ns: AtomicU64::new(link.shared.env.now().0), deaf: AtomicBool::new(false) });
     let reader = StreamReader {

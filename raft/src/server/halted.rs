@@ -18,6 +18,8 @@ pub struct Halted {
     pub node: NodeId,
     /// The kind of failure, in a few fixed words.
     pub reason: &'static str,
+    /// The words of the state machine, if it [cannot go on](crate::StateMachine::failure).
+    pub machine: Option<String>,
     /// The store's error with file and offset, if the store caused the halt.
     pub error: Option<StoreError>,
     /// The folder of the log, if it lies in a file system.
@@ -31,6 +33,7 @@ pub struct Halted {
 impl fmt::Display for Halted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "node {} has halted: {}", self.node, self.reason)?;
+        self.machine.iter().try_for_each(|words| write!(f, ": {words}"))?;
         if let Some(cause) = &self.store {
             return write!(f, ": {cause}");
         }
@@ -85,6 +88,7 @@ mod tests {
             folder: Some("/data/it's/log".into()),
             failure,
             store: None,
+            machine: None,
         }
     }
 

@@ -81,7 +81,13 @@ where
         None => codec::encode_welcome(&Hello { to: CLIENT, ..*ours }, &mut bytes),
         Some(to) => {
             let are_members = shared.look(|node| [shared.me, to].into_iter().all(|id| node.members().contains(id)));
-            codec::encode_hello_knowing(shared.limits.kinds, are_members, &Hello { to, ..*ours }, &mut bytes);
+            codec::encode_hello_knowing(
+                shared.limits.kinds,
+                are_members,
+                shared.profile.address.as_deref(),
+                &Hello { to, ..*ours },
+                &mut bytes,
+            );
         }
     }
     add(&shared.counters.frames_sent, 1);

@@ -154,6 +154,10 @@ impl Lanes {
         self.with_breaker(Breaker::on_success);
     }
 
+    pub(super) fn breaker_state(&self) -> super::breaker::State {
+        lock(&self.queues).breaker.state()
+    }
+
     /// Changes the breaker. If it is open afterwards, all waiting messages are dropped.
     pub(super) fn with_breaker<R>(&self, change: impl FnOnce(&mut Breaker) -> R) -> R {
         let queues = &mut *lock(&self.queues);

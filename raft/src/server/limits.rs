@@ -171,6 +171,14 @@ impl Limits {
         require(self.redial_max_ns >= self.redial_min_ns, "redial_max_ns", self.redial_max_ns, "at least redial_min_ns")
     }
 
+    /// Checks these limits, the engine's settings, and the relations between both.
+    pub(super) fn validate_with(&self, config: &Config) -> Result<(), super::StartError> {
+        config.validate()?;
+        self.validate()?;
+        self.codec.validate()?;
+        Ok(self.codec.carry(&config.limits)?)
+    }
+
     /// The number of descriptors that are reserved, and so not available to clients. They are for the files of this
     /// server's disk, two connections to each peer, and [`Self::strangers_max`]. A peer needs two, because a new
     /// connection replaces the old one. A peer may also be among the unidentified connections.

@@ -11,10 +11,13 @@
 //! in tests. The simulator also injects faults into the driver itself.
 //! Not here: consensus ([`crate::core`]). Read next: the modules in the order of their declaration.
 
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod frame;
 
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod wire;
 
+#[cfg_attr(docsrs, doc(hidden))]
 pub mod codec;
 
 pub mod breaker;
@@ -53,6 +56,8 @@ mod answers;
 
 mod shared_node;
 
+mod status;
+
 mod applying;
 
 mod querying;
@@ -89,6 +94,10 @@ pub mod native;
 
 pub mod network;
 
+mod probe;
+
+pub mod handle;
+
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
@@ -97,9 +106,8 @@ use std::sync::{Arc, Weak};
 use std::task::Poll;
 
 use thiserror::Error;
-use tokio::sync::{Notify, Semaphore, oneshot};
+use tokio::sync::{Notify, Semaphore};
 
-use self::answers::{Answer, ReplyTo};
 use self::diagnosis::Diagnosis;
 use self::env::{Env, Listener as _};
 pub use self::halted::Halted;
@@ -108,6 +116,7 @@ use self::listener::Acceptor;
 use self::roster::Roster;
 use self::shared_node::{DiskQueue, Parts, SharedNode};
 use self::stats::Stats;
+use self::status::Profile;
 use self::tap::Tap;
 use self::tasks::Tasks;
 use self::wire::Hello;
@@ -117,6 +126,7 @@ use crate::limit::Bound;
 use crate::node::request::{Reply, Request};
 use crate::node::{Node, NodeConfig};
 use crate::process::{Boot, DiskError, DiskReply, Input, OpId};
+use crate::status::Status;
 use crate::types::{BootNumber, NodeId};
 
 /// The longest time that a start waits for an address in use.
@@ -204,18 +214,21 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
     /// # Errors
     /// If the settings contradict each other, or the server cannot listen on its address.
     pub async fn start(env: E, config: ServerConfig<S>, tap: impl Tap<S>) -> Result<Self, StartError> {
-        let ServerConfig { mut node, boot: number, listen, peers, limits } = config;
-        node.raft.validate()?;
-        limits.validate()?;
-        limits.codec.validate()?;
-        limits.codec.carry(&node.raft.limits)?;
-        limits.fit_pipelines(&mut node.raft.limits);
-        let me = node.raft.me;
-        let members = node.raft.membership.members();
-        if let Some(missing) = members.iter().find(|id| **id != me.node && !peers.contains_key(id)) {
+        let raft = &config.node.raft;
+        config.limits.validate_with(raft)?;
+        if let Some(missing) = raft.membership.members().iter().find(|id| **id != raft.me.node && !config.peers.contains_key(id))
+        {
             return Err(StartError::NoAddress(*missing));
         }
-        let listener = listen_at(&env, &listen).await.map_err(|error| StartError::Listen { address: listen, error })?;
+        let listener = listen_at(&env, &config.listen).await?;
+        Ok(Self::boot(env, config, listener, Profile::default(), Box::new(tap)))
+    }
+
+    /// Boots the node with settings that were checked.
+    fn boot(env: E, config: ServerConfig<S>, listener: E::Listener, profile: Profile, tap: Box<dyn Tap<S>>) -> Self {
+        let ServerConfig { mut node, boot: number, peers, limits, .. } = config;
+        limits.fit_pipelines(&mut node.raft.limits);
+        let me = node.raft.me;
         env.keep_descriptors(limits.descriptors_kept(peers.len()));
         let address = listener.address();
 
@@ -224,7 +237,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         let timing = node.raft.timing;
         let diagnosis = Diagnosis { cluster, timing };
         let boot = Boot { now: env.now(), entropy: env.entropy(), number };
-        let parts = Parts { env, limits, peers, config: node, boot, tap: Box::new(tap) };
+        let parts = Parts { env, limits, peers, profile, config: node, boot, tap };
         let (shared, queues) = SharedNode::boot(parts);
 
         for (at, queue) in queues.into_iter().enumerate() {
@@ -251,13 +264,19 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
             failures: network::failures::Failures::default(),
         };
         entrance.spawn(listener::listen(Arc::new(acceptor), listener));
-        Ok(Self { shared, entrance, answers, core, disk, roster: Arc::downgrade(&roster), address, timing })
+        Self { shared, entrance, answers, core, disk, roster: Arc::downgrade(&roster), address, timing }
     }
 
     /// The address at which it listens, with the port that was chosen if 0 was asked for.
     #[must_use]
     pub fn address(&self) -> &str {
         &self.address
+    }
+
+    /// How the server is: its role, its log, and the other members as it sees them.
+    #[must_use]
+    pub fn status(&self) -> Status {
+        self.shared.status()
     }
 
     /// The counters since the start.
@@ -304,16 +323,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
 
     /// Sends the node a request from within this process.
     pub async fn call(&self, request: Request) -> Reply {
-        let (caller, answer) = oneshot::channel();
-        self.shared.request(request, ReplyTo::Caller(caller));
-        match answer.await {
-            Ok(Answer::Reply(reply, _)) => reply,
-            Ok(Answer::Query(id, query)) => match self.shared.turn().await {
-                Some(turn) => self.shared.answer_one(&turn, id, &query).await,
-                None => Reply::Unknown,
-            },
-            Err(_) => Reply::Unknown,
-        }
+        self.shared.call(request).await
     }
 
     /// The reason why the node has halted, such as a failed disk; `None` if it runs.
@@ -388,14 +398,14 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
 
 /// Listens, and tries again while the address is in use. A server that was dropped a moment ago may still hold the
 /// address, until the runtime ends its tasks.
-async fn listen_at<E: Env>(env: &E, address: &str) -> io::Result<E::Listener> {
+async fn listen_at<E: Env>(env: &E, address: &str) -> Result<E::Listener, StartError> {
     let until = env.now().plus_ns(LISTEN_NS);
     loop {
         match env.listen(address).await {
             Err(error) if error.kind() == io::ErrorKind::AddrInUse && env.now() < until => {
                 env.sleep_until(env.now().plus_ns(LISTEN_NS / 100)).await;
             }
-            other => return other,
+            other => return other.map_err(|error| StartError::Listen { address: address.to_owned(), error }),
         }
     }
 }
@@ -487,9 +497,9 @@ impl<F: Future<Output = DiskResult>> Begun<F> {
     }
 }
 
-/// The manual's program must compile.
+/// The manual's programs must compile.
 #[cfg(doctest)]
-#[doc = include_str!("../../README.md")]
+#[doc = include_str!("../../docs/server.md")]
 struct Manual;
 
 #[cfg(test)]

@@ -5,13 +5,14 @@
 
 use std::sync::atomic::Ordering;
 
-use tokio::sync::SemaphorePermit;
+use bytes::Bytes;
+use tokio::sync::{SemaphorePermit, oneshot};
 
-use super::answers::{Answer, Numbered, Ready, bytes_of};
+use super::answers::{Answer, Numbered, Ready, ReplyTo, bytes_of};
 use super::env::Env;
 use super::shared_node::SharedNode;
 use crate::applier::StateMachine;
-use crate::node::request::{Refused, Reply};
+use crate::node::request::{Refused, Reply, Request};
 use crate::process::{Effect, RequestId};
 
 /// The approximate length of an answer without the state machine's output.
@@ -30,6 +31,24 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Waits until the state machine can answer queries, and keeps it from applying commands meanwhile.
     pub(super) async fn turn(&self) -> Option<SemaphorePermit<'_>> {
         self.turns.acquire().await.ok()
+    }
+
+    /// Sends the node a request from within this process. A query comes back when it may be answered.
+    pub(super) async fn ask(&self, request: Request) -> Answer {
+        let (caller, answer) = oneshot::channel();
+        self.request(request, ReplyTo::Caller(caller));
+        answer.await.unwrap_or(Answer::Reply(Reply::Unknown, None))
+    }
+
+    /// Like [`Self::ask`], but answers a query, too.
+    pub(super) async fn call(&self, request: Request) -> Reply {
+        match self.ask(request).await {
+            Answer::Reply(reply, _) => reply,
+            Answer::Query(id, query) => match self.turn().await {
+                Some(turn) => self.answer_one(&turn, id, &query).await,
+                None => Reply::Unknown,
+            },
+        }
     }
 
     /// The next answers for one client, as many as are handed to its stream at once: `first`, and then those that `next`
@@ -62,7 +81,20 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
     /// Answers a query that the node has released for an answer. The turn lasts through a pause. Otherwise another client's query
     /// would fill the pause, or a slow command would come between any two queries.
-    pub(super) async fn answer_one(&self, _turn: &SemaphorePermit<'_>, to: RequestId, query: &[u8]) -> Reply {
+    pub(super) async fn answer_one(&self, _turn: &SemaphorePermit<'_>, to: RequestId, query: &Bytes) -> Reply {
+        if self.profile.has_slow_queries {
+            let query = query.clone();
+            if let Ok(read) = self.read_beside(move |machine| machine.query(&query)) {
+                let reply = match read.await {
+                    _ if self.halted().is_some() => Reply::Refused(Refused::NotReady),
+                    Ok((applied, Ok(output))) => Reply::Answered { applied, output },
+                    _ => Reply::Refused(Refused::Unreadable),
+                };
+                let effect = Effect::Reply { to, reply: reply.clone() };
+                self.state().tap.effect(self.env.now(), &effect);
+                return reply;
+            }
+        }
         if self.queried_ns.load(Ordering::Relaxed) >= QUERIES_NS {
             self.queried_ns.store(0, Ordering::Relaxed);
             self.env.pause_until(self.env.now().plus_ns(PAUSE_NS)).await;

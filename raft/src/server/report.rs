@@ -9,7 +9,10 @@
 use std::fmt;
 
 use super::dialling::Trouble;
+use crate::membership::Configuration;
+use crate::message::SnapshotPart;
 use crate::observation::{Audience, Observation};
+use crate::status::Member;
 use crate::types::{LocalTime, LogIndex, NodeId, Term};
 
 /// The time without a leader before a warning, in longest election timeouts. Most elections need one or two.
@@ -118,6 +121,24 @@ pub(super) fn tell(node: NodeId, observation: &Observation) {
         Audience::Alarmed(text) => tracing::error!(target: "squall", node, node_says = %observation, "{text}"),
         Audience::Requests | Audience::Developers => {}
     }
+}
+
+/// Logs the first and the last part of a snapshot that a node sends.
+#[cold]
+pub(super) fn tell_of_transfer((node, peer): (NodeId, NodeId), part: &SnapshotPart) {
+    let (node, last, bytes) = (node.0, part.last, part.file_bytes);
+    if part.offset == 0 {
+        tracing::info!(target: "squall", node, "begins to send node {peer} the snapshot up to {last}, {bytes} bytes");
+    } else if part.end() == bytes && !part.bytes.is_empty() {
+        tracing::info!(target: "squall", node, "sends node {peer} the last part of the snapshot up to {last}");
+    }
+}
+
+/// Logs the members by which a node acts.
+#[cold]
+pub(super) fn tell_of_members(node: NodeId, since: LogIndex, members: &Configuration) {
+    let list = || Vec::from_iter(Member::all_of(members).iter().map(Member::to_string)).join(", ");
+    tracing::info!(target: "squall", node = node.0, "the members from entry {since} on: {}", list());
 }
 
 /// Logs that a node knows of its removal.

@@ -117,6 +117,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
                 let peers = lock(&self.peers).clone();
                 for (id, slot) in peers {
                     let address = members.address(id);
+                    let heard = lock(&self.shared.heard_addresses).get(&id).cloned();
+                    slot.change(|addresses| addresses.heard = heard);
                     let has_moved = slot.change(|addresses| addresses.follow_log(members.contains(id), address));
                     if let Some(address) = address.filter(|_| has_moved) {
                         self.try_address(diagnosis, id, address.to_owned());

@@ -24,6 +24,7 @@ use super::lanes::Lanes;
 use super::limits::Limits;
 use super::report::{self, Leadership, News, Span};
 use super::stats::{Counters, add};
+use super::status::Profile;
 use super::tap::Tap;
 use super::waiting::{Asked, Waiting};
 use crate::applier::StateMachine;
@@ -45,6 +46,11 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     pub(super) limits: Limits,
     /// The addresses in the settings.
     pub(super) peers: BTreeMap<NodeId, String>,
+    /// The addresses that members or an operator have told since the start. They come before those of the log.
+    pub(super) heard_addresses: Mutex<BTreeMap<NodeId, String>>,
+    pub(super) profile: Profile,
+    /// Held while a piece of a backup is read.
+    pub(super) backups: Arc<Semaphore>,
     pub(super) counters: Counters,
     #[cfg(feature = "mutants")]
     pub(super) bug: Option<crate::mutants::Mutant>,
@@ -139,6 +145,7 @@ pub(super) struct Parts<S: StateMachine, E: Env> {
     pub(super) env: E,
     pub(super) limits: Limits,
     pub(super) peers: BTreeMap<NodeId, String>,
+    pub(super) profile: Profile,
     pub(super) config: NodeConfig<S>,
     pub(super) boot: Boot,
     pub(super) tap: Box<dyn Tap<S>>,
@@ -147,7 +154,7 @@ pub(super) struct Parts<S: StateMachine, E: Env> {
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Boots the node. The first queue holds its first disk operations. The second one is for snapshots, if the environment has two.
     pub(super) fn boot(parts: Parts<S, E>) -> (Arc<Self>, Vec<DiskQueue<E>>) {
-        let Parts { env, limits, peers, config, boot, tap } = parts;
+        let Parts { env, limits, peers, profile, config, boot, tap } = parts;
         let (disk, queue) = mpsc::channel(limits.disk_ops_max.saturating_add(SNAPSHOT_OPS));
         let (mut snapshots, mut queues) = (disk.clone(), vec![(env.clone(), queue)]);
         if let Some(beside) = env.disk_beside() {
@@ -190,6 +197,9 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             env,
             limits,
             peers,
+            heard_addresses: Mutex::default(),
+            profile,
+            backups: Arc::new(Semaphore::new(1)),
             counters: Counters::default(),
             #[cfg(feature = "mutants")]
             bug,
@@ -281,7 +291,9 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
     /// Accepts a request. The caller may accept more, and must then call [`Self::serve_accepted`].
     pub(super) fn accept(&self, request: Request, reply_to: ReplyTo) {
-        self.waiting.push((request, reply_to));
+        if let Some(asked) = self.answer_beside(request, reply_to) {
+            self.waiting.push(asked);
+        }
     }
 
     /// Checks that a task attends to all work that is due, and that counts are right. This holds only while no task can run.
@@ -376,10 +388,20 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
     pub(super) fn carry_out(&self, now: LocalTime, state: &mut NodeState<S>) {
         let mut effects = std::mem::take(&mut state.effects);
+        if state.node.machine_failure().is_some() {
+            // The effects may answer the command that has failed, or remove the snapshot that could not be read.
+            if state.halted.is_none() {
+                self.halt(state, "the state machine cannot go on");
+            }
+            return;
+        }
         for effect in effects.drain() {
             state.tap.effect(now, &effect);
             match effect {
                 Effect::Send { to, message } => {
+                    if let Body::Snapshot { part } = &message.body {
+                        report::tell_of_transfer((self.me, to), part);
+                    }
                     if let Some(lanes) = state.lanes.get(&to) {
                         if matches!(message.body, Body::Heartbeat { .. }) && lanes.has_bulk() {
                             state.node.heartbeat_overtakes(to, message.envelope.round);
@@ -423,6 +445,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             self.changed.notify_waiters();
         }
         self.tell_who_leads(now, state);
+        state.tap.settled(now, &state.node);
         self.set_alarm(state);
         self.apply_if_due(state);
     }
@@ -434,6 +457,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let since = (since, core.log().term_at(since));
         if state.members_since.replace(since) != Some(since) {
             self.members_changed.notify_one();
+            report::tell_of_members(self.me, since.0, core.membership());
         }
         if std::mem::replace(&mut state.is_removed, core.is_removed()) != state.is_removed && state.is_removed {
             report::tell_of_removal(self.me, since.0);
@@ -455,16 +479,19 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
     pub(super) fn halt(&self, state: &mut NodeState<S>, reason: &'static str) {
         state.halted = Some(reason);
-        tracing::error!(target: "squall", "{}", self.describe(state, reason));
+        let halted = self.describe(state, reason);
+        tracing::error!(target: "squall", "{halted}");
+        state.tap.halted(&halted);
         answer_all(state, &Reply::Unknown);
         self.changed.notify_waiters();
         self.back.notify_all();
     }
 
-    fn describe(&self, state: &NodeState<S>, reason: &'static str) -> Halted {
+    pub(super) fn describe(&self, state: &NodeState<S>, reason: &'static str) -> Halted {
         let AboutDisk { folder, failure } = self.env.about_disk();
+        let machine = state.node.machine_failure().map(str::to_owned);
         let store = state.node.log_store_failure().map(str::to_owned).or_else(|| self.env.snapshot_store_failure());
-        Halted { node: self.me, reason, error: state.node.store_error().cloned(), folder, failure, store }
+        Halted { node: self.me, reason, machine, error: state.node.store_error().cloned(), folder, failure, store }
     }
 
     fn set_alarm(&self, state: &NodeState<S>) {

@@ -6,6 +6,7 @@
 //!
 //! Not here: the meaning of observations ([`crate::observation`]).
 
+use super::Halted;
 use crate::applier::StateMachine;
 use crate::node::Node;
 use crate::observation::Audience;
@@ -32,6 +33,16 @@ pub trait Tap<S: StateMachine>: Send + 'static {
     /// Called before the node hears that commands were applied. The effects follow.
     fn applied(&mut self, now: LocalTime) {
         let _ = now;
+    }
+
+    /// Called when the effects of an input have been carried out.
+    fn settled(&mut self, now: LocalTime, node: &Node<S>) {
+        let _ = (now, node);
+    }
+
+    /// Called when the node has halted.
+    fn halted(&mut self, halted: &Halted) {
+        let _ = halted;
     }
 
     /// Called when the connection to a member is closed because nothing has come over it for `silent_ns`.

@@ -58,7 +58,9 @@ const fn payload_bytes(request: &Request) -> u64 {
         | Request::Snapshot
         | Request::Change(_)
         | Request::HandOver { .. }
-        | Request::Members => 0,
+        | Request::Members
+        | Request::Status
+        | Request::ReadSnapshot { .. } => 0,
     }
 }
 

@@ -181,10 +181,7 @@ impl Survivor {
         let alone = Configuration::of_voters([node]).expect("one voter");
         let (mut store, _) = BlockingWal::boot(Options { identity, initialize: true, ..self.options }, boot, new)?;
         if let Some(header) = &self.snapshot {
-            let last = header.last;
-            let header = SnapshotHeader { cluster, members: alone.clone(), ..header.clone() };
-            copy_snapshot(&header, old, new)?;
-            store.write(new, |wal, id| wal.publish(id, last, header.encode().into()))?;
+            take_snapshot_over(header, identity, &mut store, old, new)?;
         }
         let term = Term(self.hard_state.term.max(self.last.term).0 + 1);
         store.persist(Persist::HardState(HardState { term, vote: Some(node) }), new)?;
@@ -225,6 +222,33 @@ impl Survivor {
             self.log.fill(entries, |_| {});
         }
     }
+}
+
+/// Writes the log of a new cluster with one member, which has only a snapshot. `old` serves the reads of that snapshot in their order.
+#[cfg(feature = "server")]
+pub(crate) fn begin_with_snapshot(
+    header: &SnapshotHeader,
+    identity: Identity,
+    boot: BootNumber,
+    old: &mut Execute<'_>,
+    new: &mut Execute<'_>,
+) -> Result<(), RevivalError> {
+    let (mut store, _) = BlockingWal::boot(Options { initialize: true, ..Options::new(identity) }, boot, new)?;
+    take_snapshot_over(header, identity, &mut store, old, new)?;
+    Ok(store.persist(Persist::HardState(HardState { term: header.last.term.next(), vote: None }), new)?)
+}
+
+/// Lets a new log begin behind a copy of a snapshot, which names the log's owner as the only member.
+fn take_snapshot_over(
+    header: &SnapshotHeader,
+    Identity { cluster, me }: Identity,
+    store: &mut BlockingWal,
+    old: &mut Execute<'_>,
+    new: &mut Execute<'_>,
+) -> Result<(), RevivalError> {
+    let header = SnapshotHeader { cluster, members: Configuration::of_voters([me.node]).expect("one voter"), ..header.clone() };
+    copy_snapshot(&header, old, new)?;
+    Ok(store.write(new, |wal, id| wal.publish(id, header.last, header.encode().into()))?)
 }
 
 /// The last members that a log names behind an index.

@@ -40,7 +40,7 @@ pub(super) enum Command {
     /// Inspect or repair the write-ahead log of a server, or begin a new cluster with it.
     Wal {
         #[command(subcommand)]
-        command: Wal,
+        command: squall_ctl::wal::Wal,
     },
     /// List, check or create scenario files.
     Scenario {
@@ -209,56 +209,6 @@ pub(super) struct Check {
     /// One line of JSON on standard output.
     #[arg(long)]
     pub json: bool,
-}
-
-#[derive(Debug, Subcommand)]
-pub(super) enum Wal {
-    /// Print the content of a log and the result of a boot. Changes nothing. Exit 0 if the log is complete, 17 if not.
-    Inspect {
-        /// The server's folder, or the log's folder in it.
-        dir: PathBuf,
-        /// Every record.
-        #[arg(long)]
-        records: bool,
-        /// One object of JSON on standard output; with `--records`, one more line for each frame before it.
-        #[arg(long)]
-        json: bool,
-    },
-    /// Repair a log so that a boot accepts it. No server may run. Exit 0 if a boot accepts it, 17 if not.
-    Repair {
-        /// The server's folder, or the log's folder in it.
-        dir: PathBuf,
-        /// Carry out the repair. Without this, it is only described.
-        #[arg(long)]
-        yes: bool,
-        /// End the log before its damage, although acknowledged entries and votes may be lost. The node must not vote again.
-        #[arg(long)]
-        discard_acknowledged: bool,
-        /// The place for the folder with the removed data [default: beside the log].
-        #[arg(long, value_name = "DIR")]
-        keep_in: Option<PathBuf>,
-    },
-    /// Begin a new cluster with the folder of one member, if most others are lost for ever. Exit 0 if that is possible, 17 if not.
-    Revive {
-        /// The server's folder, or the log's folder in it. It is not changed.
-        dir: PathBuf,
-        /// The folder for the only member of the new cluster. It must be new or empty.
-        #[arg(long, value_name = "DIR")]
-        out: PathBuf,
-        /// The id of the new cluster [default: drawn].
-        #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
-        cluster: Option<u64>,
-        /// Write the new folder. Without this, the result is only described. Acknowledged entries may be lost, and if the old
-        /// members return, there are two clusters.
-        #[arg(long)]
-        unsafe_new_cluster: bool,
-        /// End the log before its first damaged entry, although acknowledged entries are lost by this.
-        #[arg(long)]
-        discard_acknowledged: bool,
-        /// One object of JSON on standard output.
-        #[arg(long)]
-        json: bool,
-    },
 }
 
 #[derive(Debug, Subcommand)]

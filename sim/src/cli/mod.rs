@@ -5,7 +5,7 @@
 //! [`Verdict`](crate::campaign::verdict::Verdict), 17 a damaged log (`wal`), 70 a panic of squall itself, 130 interrupted.
 
 #[macro_use]
-mod terminal;
+mod printing;
 
 mod arguments;
 #[cfg(feature = "mutants")]
@@ -23,17 +23,15 @@ mod progress;
 mod replay;
 mod run;
 mod scenario;
-mod shell;
-mod shown;
 mod summary;
 mod trace;
-mod wal;
 mod witness;
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, Parser as _};
+use squall_ctl::{Refused, shell, shown, terminal, wal};
 
 use self::arguments::{Cli, Command};
 
@@ -44,20 +42,11 @@ const USAGE: u8 = 2;
 /// Exit code after an interruption by a signal.
 const INTERRUPTED: u8 = 130;
 
-/// The reason why a command cannot go on, as a message for people. Names in it are escaped by [`shown`].
-#[derive(Debug)]
-pub(crate) struct Refused(String);
-
-impl<E: std::error::Error> From<E> for Refused {
-    fn from(error: E) -> Self {
-        Self(shown::name(&error.to_string()).into_owned())
-    }
-}
-
 /// Runs the command line.
 #[must_use]
 pub fn main() -> ExitCode {
     crate::campaign::panics::keep_quiet();
+    shell::set_command(own_command());
     trace::install_subscriber();
     #[cfg(feature = "mutants")]
     if std::env::var_os("SQUALL_UNORDERED").is_some() {
@@ -67,7 +56,7 @@ pub fn main() -> ExitCode {
         Ok(cli) => cli,
         Err(error) => {
             // Help and version arrive here, too. They are no errors, and neither is a broken pipe while they are printed.
-            let error = quoting_shown(error);
+            let error = terminal::escaped_error::<Cli>(error);
             let _ = error.print();
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(USAGE));
         }
@@ -85,19 +74,17 @@ pub fn main() -> ExitCode {
             PANIC
         }
     };
-    match terminal::lost() {
-        None => ExitCode::from(code),
-        Some(error) => {
-            eprintln!("standard output: {error}");
-            ExitCode::from(if code == 0 { USAGE } else { code })
-        }
-    }
+    ExitCode::from(terminal::exit_code(code))
 }
 
-/// The same error for the escaped arguments. An error quotes the arguments, so they must be printable.
-fn quoting_shown(error: clap::Error) -> clap::Error {
-    let arguments = std::env::args_os().map(|argument| shown::name(&argument.to_string_lossy()).into_owned());
-    Cli::try_parse_from(arguments).err().unwrap_or(error)
+/// The command that starts this program: `cargo run` if cargo has started it.
+fn own_command() -> &'static str {
+    let by_cargo = std::env::var_os("CARGO_MANIFEST_DIR").is_some();
+    match (by_cargo, cfg!(feature = "mutants")) {
+        (true, true) => "cargo run --release --features squall-sim/mutants --",
+        (true, false) => "cargo run --release --",
+        (false, _) => "squall",
+    }
 }
 
 fn dispatch(command: Command) -> Result<u8, Refused> {

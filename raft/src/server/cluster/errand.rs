@@ -29,6 +29,8 @@ pub(super) struct Errand {
     unanswered: u32,
     /// The answers [`Reply::Unknown`].
     unknown: u32,
+    /// The position of the member that was asked last.
+    pub(super) asked: usize,
 }
 
 /// The next step after an answer.
@@ -64,13 +66,20 @@ impl Errand {
         self.uncertain
     }
 
+    /// Notes that an attempt may have taken effect in part.
+    pub(super) const fn doubt(&mut self) {
+        self.uncertain = true;
+    }
+
     /// Evaluates the answer to an attempt.
     pub(super) fn hear(&mut self, answer: Result<Reply, Unanswered>) -> Verdict {
         let definite = |verdict| if self.uncertain { Verdict::Unknown } else { verdict };
         match answer {
             Ok(Reply::SessionExpired) => definite(Verdict::Reopen),
             Ok(Reply::Forgotten) => definite(Verdict::Renumber),
-            Ok(Reply::Refused(refused @ (Refused::TooLarge | Refused::NotAllowed))) => definite(Verdict::Refused(refused)),
+            Ok(Reply::Refused(refused @ (Refused::TooLarge | Refused::NotAllowed | Refused::Unreadable))) => {
+                definite(Verdict::Refused(refused))
+            }
             Ok(Reply::Refused(_)) | Err(Unanswered::NeverSent) => Verdict::Again,
             Ok(Reply::Unknown) => {
                 self.uncertain = true;

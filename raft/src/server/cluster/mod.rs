@@ -49,7 +49,13 @@
 //! Not here: connections ([`super::client`]). Read next: `route` for the choice of a member, `errand` for the meaning of
 //! answers, `window` for the numbers of commands.
 
+mod admin;
+
 mod errand;
+
+mod following;
+
+mod member;
 
 mod reading;
 
@@ -67,14 +73,20 @@ use bytes::Bytes;
 use thiserror::Error;
 use tokio::sync::{Notify, Semaphore};
 
+pub use self::admin::{Snapshot, Who};
 use self::errand::{Errand, Verdict};
+pub use self::following::Addresses;
+use self::member::{Attempts, Member};
 pub use self::reading::Reading;
 use self::route::{Next, Route};
 use self::window::{NoNumber, Number, Window};
-use super::client::{Client, Options, Pending, Unanswered};
+use super::Halted;
+use super::client::Options;
 use super::dialling::Trouble;
 use super::env::Env;
 use super::tasks::lock;
+use crate::core::handover::HandoverError;
+use crate::membership::ChangeError;
 use crate::node::request::{Refused, Reply, Request};
 use crate::types::{ClusterId, LocalTime, LogIndex, NodeId};
 
@@ -82,15 +94,19 @@ use crate::types::{ClusterId, LocalTime, LogIndex, NodeId};
 /// that a slow command seldom delays the others.
 const COMMANDS_MAX: usize = 64;
 
+/// The most sessions of a client that [connects](ClusterClient::connect). It opens another one only while all others are full.
+const SESSIONS_MAX: usize = 8;
+
 /// Time limit for a request, unless [`ClusterClient::within`] sets another one.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// The reason why a request has no answer. A command may have taken effect only after [`Self::Unknown`].
+/// The reason why a request has no answer. A command may have taken effect only after [`Self::Unknown`], and has
+/// done so after [`Self::Answer`].
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum Failure {
     /// No member accepts the request, and it had no effect.
-    #[error("the request was refused: {0:?}")]
+    #[error("the request was refused: {0}")]
     Refused(Refused),
     /// Time ran out, and the request had no effect.
     #[error("found no leader in time, and the request had no effect; {0}")]
@@ -101,6 +117,41 @@ pub enum Failure {
     /// Other members or programs answer at all addresses, so waiting does not help. The request had no effect.
     #[error("found no member of the cluster, and the request had no effect; {0}")]
     NoMember(Standing),
+    /// The members stay as they are.
+    #[error("the members stay as they are: {0}")]
+    Change(ChangeError),
+    /// The leader stays.
+    #[error("the leader stays: {0}")]
+    Handover(HandoverError),
+    /// The call names a node that is no member. It had no effect.
+    #[error("{0}")]
+    UnknownMember(String),
+    /// The node that the call needs is not at its address. It had no effect.
+    #[error("{0}")]
+    Address(String),
+    /// The command cannot be encoded, or the state machine does not answer it as a query. It had no effect.
+    #[error("{0}")]
+    Invalid(String),
+    /// The command took effect, and its answer cannot be encoded or decoded.
+    #[error("the command took effect, but {0}")]
+    Answer(String),
+    /// This member was shut down. The call had no effect.
+    #[error("this member was shut down, and the request had no effect")]
+    Stopped,
+    /// This member was removed from the cluster. The call had no effect.
+    #[error("this member was removed from the cluster; it can join again with an empty folder")]
+    Removed,
+    /// This member has halted, and only a new start helps. The call had no effect.
+    #[error("{0}")]
+    Halted(Box<Halted>),
+}
+
+impl Failure {
+    /// Returns whether nobody can tell if the call took effect. To repeat it as a new call may then carry it out twice.
+    #[must_use]
+    pub const fn is_unknown(&self) -> bool {
+        matches!(self, Self::Unknown(_))
+    }
 }
 
 /// The reason why each member gave no answer, as last known.
@@ -131,32 +182,6 @@ impl<E: Env> Clone for ClusterClient<E> {
     }
 }
 
-/// The connection to a member.
-struct Member<E: Env> {
-    options: Options,
-    client: Client<E>,
-}
-
-impl<E: Env> Member<E> {
-    fn connect(env: &E, options: Options) -> Arc<Self> {
-        Arc::new(Self { client: Client::new(env.clone(), options.clone()), options })
-    }
-
-    /// Makes one attempt. A query is sent only once over a connection: a member answers each one, and copies would only queue behind
-    /// it. Other requests are sent again, because their way through the log may lose them.
-    async fn ask(&self, request: Request, patience_ns: u64, earlier: &mut Attempts) -> Result<Reply, Unanswered> {
-        match request {
-            Request::Query { .. } | Request::LeaseQuery { .. } | Request::FollowerQuery { .. } | Request::LocalQuery { .. } => {
-                self.client.ask_or_wait(request, patience_ns, earlier.entry(self.options.node).or_default()).await
-            }
-            _ => self.client.ask(request, patience_ns).await,
-        }
-    }
-}
-
-/// The attempts of one query that may still get an answer.
-type Attempts = BTreeMap<NodeId, Pending>;
-
 struct ClientState<E: Env> {
     env: E,
     /// In the order of the route. They are only added to. This lock is taken after that of the route.
@@ -164,13 +189,18 @@ struct ClientState<E: Env> {
     route: Mutex<Route>,
     /// Notified when the route has changed.
     rerouted: Notify,
+    sessions: Vec<Session>,
+    /// The number of queries that went to one member after the other.
+    turn: AtomicUsize,
+}
+
+/// A session, which is opened when it is needed, and its commands under way.
+struct Session {
     window: Mutex<Window>,
     /// Notified when a number is not awaited any more.
     ended: Notify,
     places: Semaphore,
-    /// The number of queries that went to one member after the other.
-    turn: AtomicUsize,
-    /// Held by the task that opens a session.
+    /// Held by the task that opens the session.
     opening: tokio::sync::Mutex<()>,
 }
 
@@ -185,18 +215,25 @@ impl<E: Env> ClusterClient<E> {
     /// Like [`Self::new`], with options for each connection.
     #[must_use]
     pub fn with_connections(env: E, connections: impl IntoIterator<Item = Options>) -> Self {
-        let members: Vec<_> = connections.into_iter().map(|options| Member::connect(&env, options)).collect();
+        let members = connections.into_iter().map(|options| Member::connect(&env, options)).collect();
+        Self::of_members(env, members, 1)
+    }
+
+    fn of_members(env: E, members: Vec<Arc<Member<E>>>, sessions: usize) -> Self {
+        let session = |_| Session {
+            window: Mutex::default(),
+            ended: Notify::new(),
+            places: Semaphore::new(COMMANDS_MAX),
+            opening: tokio::sync::Mutex::default(),
+        };
         let route = Route::new(members.iter().map(|member| member.options.node), || env.entropy());
         let shared = ClientState {
             env,
             members: Mutex::new(members),
             route: Mutex::new(route),
             rerouted: Notify::new(),
-            window: Mutex::default(),
-            ended: Notify::new(),
-            places: Semaphore::new(COMMANDS_MAX),
+            sessions: (0..sessions).map(session).collect(),
             turn: AtomicUsize::new(0),
-            opening: tokio::sync::Mutex::default(),
         };
         Self { shared: Arc::new(shared), patience: PATIENCE, reading: Reading::default() }
     }
@@ -223,17 +260,18 @@ impl<E: Env> ClusterClient<E> {
     pub async fn command_at(&self, command: impl Into<Bytes>) -> Result<(LogIndex, Bytes), Failure> {
         let (command, until) = (command.into(), self.deadline());
         let shared = &*self.shared;
+        let own = shared.free_session();
         // The semaphore is never closed.
-        let _place = shared.in_time(until, shared.places.acquire()).await?;
+        let _place = shared.in_time(until, own.places.acquire()).await?;
         loop {
-            let held = shared.number(until).await?;
+            let held = shared.number(own, until).await?;
             let Number { session, sequence } = held.number;
             let request = || {
-                let first_outstanding = lock(&shared.window).first_awaited(held.number);
+                let first_outstanding = lock(&own.window).first_awaited(held.number);
                 Request::Command { session, sequence, first_outstanding, command: command.clone() }
             };
             match shared.ask(until, request, &mut Attempts::new()).await? {
-                Verdict::Reopen => lock(&shared.window).close(session),
+                Verdict::Reopen => lock(&own.window).close(session),
                 Verdict::Done(Reply::Applied { index, output }) => return Ok((index, output)),
                 // No member gives such an answer to a command. The command may have taken effect, so it is not repeated.
                 Verdict::Done(_) => return Err(Failure::Unknown(shared.standing())),
@@ -286,47 +324,58 @@ impl<E: Env> ClusterClient<E> {
     /// is down.
     #[must_use]
     pub fn troubles(&self) -> BTreeMap<NodeId, Trouble> {
-        lock(&self.shared.members).iter().filter_map(|member| Some((member.options.node, member.client.trouble()?))).collect()
+        lock(&self.shared.members).iter().filter_map(|member| Some((member.options.node, member.trouble()?))).collect()
     }
 
-    fn deadline(&self) -> LocalTime {
+    pub(super) fn deadline(&self) -> LocalTime {
         self.shared.env.now().plus_ns(u64::try_from(self.patience.as_nanos()).unwrap_or(u64::MAX))
     }
 }
 
 /// A number that is awaited as long as this value lives.
-struct Held<'a, E: Env> {
-    shared: &'a ClientState<E>,
+struct Held<'a> {
+    session: &'a Session,
     number: Number,
 }
 
-impl<E: Env> Drop for Held<'_, E> {
+impl Drop for Held<'_> {
     fn drop(&mut self) {
-        lock(&self.shared.window).end(self.number);
-        self.shared.ended.notify_waiters();
+        lock(&self.session.window).end(self.number);
+        self.session.ended.notify_waiters();
     }
 }
 
 impl<E: Env> ClientState<E> {
+    /// The first session with a free place. While all are full, they take turns.
+    fn free_session(&self) -> &Session {
+        match &self.sessions[..] {
+            [only] => only,
+            all => all
+                .iter()
+                .find(|session| session.places.available_permits() > 0)
+                .unwrap_or_else(|| &all[self.next_turn() % all.len()]),
+        }
+    }
+
     /// Takes a number for a command. Opens a session first if there is none.
-    async fn number(&self, until: LocalTime) -> Result<Held<'_, E>, Failure> {
+    async fn number<'a>(&self, session: &'a Session, until: LocalTime) -> Result<Held<'a>, Failure> {
         loop {
-            let ended = self.ended.notified();
-            let begun = lock(&self.window).begin();
+            let ended = session.ended.notified();
+            let begun = lock(&session.window).begin();
             match begun {
-                Ok(number) => return Ok(Held { shared: self, number }),
+                Ok(number) => return Ok(Held { session, number }),
                 Err(NoNumber::Full) => self.in_time(until, ended).await?,
-                Err(NoNumber::NoSession) => self.open_session(until).await?,
+                Err(NoNumber::NoSession) => self.open_session(session, until).await?,
             }
         }
     }
 
     /// Opens a session for all callers. If the first caller gives up, the next one opens it.
-    async fn open_session(&self, until: LocalTime) -> Result<(), Failure> {
-        let _opening = self.in_time(until, self.opening.lock()).await?;
-        while !lock(&self.window).is_open() {
+    async fn open_session(&self, session: &Session, until: LocalTime) -> Result<(), Failure> {
+        let _opening = self.in_time(until, session.opening.lock()).await?;
+        while !lock(&session.window).is_open() {
             match self.ask(until, || Request::Register, &mut Attempts::new()).await {
-                Ok(Verdict::Done(Reply::Registered { session })) => lock(&self.window).open(session),
+                Ok(Verdict::Done(Reply::Registered { session: id })) => lock(&session.window).open(id),
                 // An unused session counts as no effect.
                 Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
                 Err(failure) => return Err(failure),
@@ -338,7 +387,17 @@ impl<E: Env> ClientState<E> {
 
     /// Asks one member after the other until one has an answer, or until the request needs another number.
     async fn ask(&self, until: LocalTime, request: impl Fn() -> Request, earlier: &mut Attempts) -> Result<Verdict, Failure> {
-        let mut errand = Errand::default();
+        self.ask_on(&mut Errand::default(), until, request, earlier).await
+    }
+
+    /// Like [`Self::ask`], with the memory of earlier attempts.
+    async fn ask_on(
+        &self,
+        errand: &mut Errand,
+        until: LocalTime,
+        request: impl Fn() -> Request,
+        earlier: &mut Attempts,
+    ) -> Result<Verdict, Failure> {
         loop {
             let rerouted = self.rerouted.notified();
             let now = self.env.now();
@@ -364,6 +423,7 @@ impl<E: Env> ClientState<E> {
             };
             let patience_ns = errand.patience_ns().min(until.0 - now.0);
             let member = Arc::clone(&lock(&self.members)[at]);
+            errand.asked = at;
             let answer = member.ask(request(), patience_ns, earlier).await;
             if lock(&self.route).hear(at, now, self.env.now(), &answer) {
                 self.rerouted.notify_waiters();
@@ -387,17 +447,15 @@ impl<E: Env> ClientState<E> {
 
     /// Connects to a leader that has joined later, at its address in the log of the member that has named it.
     async fn find(&self, leader: NodeId, asked: &Member<E>, until: LocalTime) {
-        if lock(&self.route).knows(leader) {
+        let is_known = || self.present().iter().any(|member| member.options.node == leader);
+        if is_known() {
             return;
         }
         let patience_ns = Errand::default().patience_ns().min(until.0.saturating_sub(self.env.now().0));
-        let Ok(Reply::Members { members, .. }) = asked.client.ask(Request::Members, patience_ns).await else { return };
-        let mut route = lock(&self.route);
-        if let Some(address) = members.address(leader).filter(|_| !route.knows(leader)) {
-            let options = Options { node: leader, address: address.to_owned(), ..asked.options.clone() };
-            lock(&self.members).push(Member::connect(&self.env, options));
-            route.add_leader(leader, self.env.entropy());
-            self.rerouted.notify_waiters();
+        let answer = asked.ask(Request::Members, patience_ns, &mut Attempts::new()).await;
+        let Ok(Reply::Members { members, .. }) = answer else { return };
+        if let Some(address) = members.address(leader).filter(|_| !is_known()) {
+            self.know(leader, address);
         }
     }
 
@@ -410,14 +468,16 @@ impl<E: Env> ClientState<E> {
         }
     }
 
-    /// Returns whether another member or program answers at every address.
+    /// Returns whether another member or program answers at every address, or denies the handshake.
     fn is_nobody_there(&self) -> bool {
-        lock(&self.members).iter().all(|member| matches!(member.client.trouble(), Some(Trouble::Stranger { .. })))
+        lock(&self.members)
+            .iter()
+            .all(|member| member.is_gone() || matches!(member.trouble(), Some(Trouble::Stranger { .. } | Trouble::Denied { .. })))
     }
 
     fn standing(&self) -> Standing {
         let route = lock(&self.route);
-        let said = |at: usize, client: &Client<E>| match (client.trouble(), route.refusal(at)) {
+        let said = |at: usize, member: &Member<E>| match (member.trouble(), route.refusal(at)) {
             (Some(trouble), _) => trouble.to_string(),
             (None, Some(Refused::NotLeader { leader: Some(leader) })) if !route.knows(leader) => {
                 format!("follows member {leader}, expected its address, too")
@@ -428,6 +488,13 @@ impl<E: Env> ClientState<E> {
             (None, None) => "has not answered in time, or was not asked".to_owned(),
         };
         let members = lock(&self.members);
-        Standing(members.iter().enumerate().map(|(at, member)| (member.options.node, said(at, &member.client))).collect())
+        Standing(
+            members
+                .iter()
+                .enumerate()
+                .filter(|(_, member)| !member.is_gone())
+                .map(|(at, member)| (member.options.node, said(at, member)))
+                .collect(),
+        )
     }
 }

@@ -96,7 +96,7 @@ impl<E: Env> ClientState<E> {
     ) -> Result<Reply, Unanswered> {
         let member = {
             let members = lock(&self.members);
-            let mut able = Vec::from_iter(members.iter().filter(|member| member.client.trouble().is_none()));
+            let mut able = Vec::from_iter(members.iter().filter(|member| member.trouble().is_none() && !member.is_gone()));
             if able.is_empty() {
                 able.extend(members.iter());
             }

@@ -103,6 +103,7 @@ impl Route {
                 match reply {
                     // The size of the request and the rights of its sender say nothing about the member.
                     Reply::Refused(Refused::TooLarge | Refused::NotAllowed) => return false,
+                    Reply::Refused(Refused::Unreadable) => return self.hear_leader(at, now),
                     Reply::Refused(refused) => self.hear_refusal(at, now, *refused),
                     Reply::Unknown => self.dismiss(at, now),
                     _ => return self.hear_leader(at, now),
@@ -138,9 +139,12 @@ impl Route {
                     self.leader = named.filter(|named| now >= self.members[*named].rests_until);
                 }
             }
-            Refused::NotReady | Refused::TooLarge | Refused::MayNotCampaign | Refused::NoSnapshot | Refused::NotAllowed => {
-                self.dismiss(at, now)
-            }
+            Refused::NotReady
+            | Refused::TooLarge
+            | Refused::MayNotCampaign
+            | Refused::NoSnapshot
+            | Refused::NotAllowed
+            | Refused::Unreadable => self.dismiss(at, now),
         }
     }
 

@@ -236,8 +236,9 @@ pub fn encode_hello(hello: &Hello, into: &mut BytesMut) {
 }
 
 /// Like [`encode_hello`], for a member that knows other kinds of messages. The first release does not tell them.
-pub(super) fn encode_hello_knowing(kinds: u64, are_members: bool, hello: &Hello, into: &mut BytesMut) {
+pub(super) fn encode_hello_knowing(kinds: u64, are_members: bool, address: Option<&str>, hello: &Hello, into: &mut BytesMut) {
     let mut mirror = HelloMirror::from(hello);
+    mirror.address = address.map(str::to_owned);
     mirror.kinds = Some(kinds).filter(|kinds| *kinds > KINDS_AT_FIRST);
     mirror.are_members = (are_members && kinds >= KINDS_WITH_GREETINGS).then_some(true);
     parts::encode_frame(Kind::Hello, &mirror, into);

@@ -109,8 +109,8 @@ impl Receiver {
     }
 
     /// The abilities of the other side, from its handshake.
-    pub(in crate::server) const fn abilities(&self) -> Abilities {
-        self.abilities
+    pub(in crate::server) const fn abilities(&self) -> &Abilities {
+        &self.abilities
     }
 
     /// Checks that the stream may end here, between two messages.

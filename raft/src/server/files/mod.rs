@@ -27,6 +27,8 @@ mod recorder;
 
 mod place;
 
+mod peers;
+
 mod snapshots;
 
 #[cfg(test)]
@@ -37,6 +39,7 @@ use std::path::{Path, PathBuf};
 
 pub use folder::{Folder, OpenError};
 pub(super) use leaving::{Leaving, wait_for};
+pub(super) use peers::PeersFile;
 pub use place::{Held, Place, ReadOnly};
 pub use real::Files;
 pub use recorder::{Executed, Recorder};

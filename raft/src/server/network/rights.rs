@@ -10,7 +10,7 @@ use crate::node::request::Request;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Role {
-    /// May open sessions, send commands and queries, and ask for the members.
+    /// May open sessions, send commands and queries, and ask for the members and the status.
     Client,
     /// May send every request, such as a change of the members.
     Operator,
@@ -32,6 +32,7 @@ impl Role {
                 | Request::FollowerQuery { .. }
                 | Request::LocalQuery { .. }
                 | Request::Members
+                | Request::Status
         );
         is_for_clients || matches!(self, Self::Operator | Self::Member)
     }

@@ -11,7 +11,8 @@ use super::{Accept, Connection, Identity, Network, Role};
 use crate::process::{DiskError, DiskOp, DiskReply};
 use crate::server::env::{AboutDisk, Env, Listener};
 use crate::server::native::Native;
-use crate::types::LocalTime;
+use crate::store::log_store::{LogOp, LogReply};
+use crate::types::{ClusterId, LocalTime};
 
 /// See [`Env::crowded_handshake_ns`]. With 64 places, a server then gets through 640 stalled connections a second.
 const CROWDED_HANDSHAKE_NS: u64 = 100_000_000;
@@ -96,6 +97,22 @@ impl Env for Standard {
 
     fn disk_beside(&self) -> Option<Self> {
         Some(Self { native: self.native.disk_beside()?, network: Arc::clone(&self.network) })
+    }
+
+    fn has_log_store(&self) -> bool {
+        self.native.has_log_store()
+    }
+
+    fn log_store(&self, op: LogOp) -> impl Future<Output = io::Result<LogReply>> + Send {
+        self.native.log_store(op)
+    }
+
+    fn serve_cluster(&self, cluster: ClusterId) {
+        self.native.serve_cluster(cluster);
+    }
+
+    fn snapshot_store_failure(&self) -> Option<String> {
+        self.native.snapshot_store_failure()
     }
 
     fn about_disk(&self) -> AboutDisk {

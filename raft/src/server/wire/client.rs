@@ -7,16 +7,16 @@ use bytes::Bytes;
 use crate::core::handover::HandoverError;
 use crate::membership::{Change, ChangeError, ConfigurationError};
 use crate::node::request::{Refused, Reply, Request};
-use crate::types::{LogIndex, NodeId, SessionId};
+use crate::types::{LogId, LogIndex, NodeId, SessionId};
 
 use super::message::{ConfigurationMirror, MEMBERS_MAX};
-use super::{Nothing, WireError, invalid, present};
+use super::{Nothing, WireError, invalid, present, status};
 
 #[derive(Clone, PartialEq, prost::Message)]
 pub(in crate::server) struct RequestMirror {
     #[prost(uint64, optional, tag = "1")]
     id: Option<u64>,
-    #[prost(oneof = "AskedMirror", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12")]
+    #[prost(oneof = "AskedMirror", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14")]
     asked: Option<AskedMirror>,
 }
 
@@ -44,6 +44,20 @@ enum AskedMirror {
     FollowerQuery(Bytes),
     #[prost(message, tag = "12")]
     Members(Nothing),
+    #[prost(message, tag = "13")]
+    Status(Nothing),
+    #[prost(message, tag = "14")]
+    ReadSnapshot(ReadSnapshotMirror),
+}
+
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+struct ReadSnapshotMirror {
+    #[prost(uint64, optional, tag = "1")]
+    term: Option<u64>,
+    #[prost(uint64, optional, tag = "2")]
+    index: Option<u64>,
+    #[prost(uint64, optional, tag = "3")]
+    offset: Option<u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]
@@ -96,7 +110,7 @@ struct CommandMirror {
 pub(in crate::server) struct ReplyMirror {
     #[prost(uint64, optional, tag = "1")]
     id: Option<u64>,
-    #[prost(oneof = "Told", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22")]
+    #[prost(oneof = "Told", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25")]
     told: Option<Told>,
 }
 
@@ -147,6 +161,13 @@ enum Told {
     NotHandedOver(NotChangedMirror),
     #[prost(message, tag = "21")]
     Members(MembersMirror),
+    #[prost(message, tag = "23")]
+    Unreadable(Nothing),
+    /// See [`status`].
+    #[prost(bytes = "bytes", tag = "24")]
+    Status(Bytes),
+    #[prost(bytes = "bytes", tag = "25")]
+    SnapshotBytes(Bytes),
     #[prost(message, tag = "22")]
     NotAllowed(Nothing),
 }
@@ -286,6 +307,12 @@ impl RequestMirror {
             Request::LocalQuery { query } => AskedMirror::LocalQuery(query.clone()),
             Request::FollowerQuery { query } => AskedMirror::FollowerQuery(query.clone()),
             Request::Members => AskedMirror::Members(Nothing {}),
+            Request::Status => AskedMirror::Status(Nothing {}),
+            Request::ReadSnapshot { last, offset } => AskedMirror::ReadSnapshot(ReadSnapshotMirror {
+                term: Some(last.term.0),
+                index: Some(last.index.0),
+                offset: Some(*offset),
+            }),
             Request::Campaign => AskedMirror::Campaign(Nothing {}),
             Request::Snapshot => AskedMirror::Snapshot(Nothing {}),
             Request::HandOver { to, within_ns } => {
@@ -315,6 +342,11 @@ impl TryFrom<RequestMirror> for (u64, Request) {
             AskedMirror::LocalQuery(query) => Request::LocalQuery { query },
             AskedMirror::FollowerQuery(query) => Request::FollowerQuery { query },
             AskedMirror::Members(Nothing {}) => Request::Members,
+            AskedMirror::Status(Nothing {}) => Request::Status,
+            AskedMirror::ReadSnapshot(ReadSnapshotMirror { term, index, offset }) => Request::ReadSnapshot {
+                last: LogId::new(present("request.read_snapshot.term", term)?, present("request.read_snapshot.index", index)?),
+                offset: present("request.read_snapshot.offset", offset)?,
+            },
             AskedMirror::Campaign(Nothing {}) => Request::Campaign,
             AskedMirror::Snapshot(Nothing {}) => Request::Snapshot,
             AskedMirror::HandOver(HandOverMirror { to, within_ns }) => {
@@ -377,6 +409,9 @@ impl ReplyMirror {
             Reply::Refused(Refused::Busy) => Told::Busy(Nothing {}),
             Reply::Refused(Refused::TooLarge) => Told::TooLarge(Nothing {}),
             Reply::Refused(Refused::NotReady) => Told::NotReady(Nothing {}),
+            Reply::Refused(Refused::Unreadable) => Told::Unreadable(Nothing {}),
+            Reply::Status(status) => Told::Status(status::encode(status)),
+            Reply::SnapshotBytes(bytes) => Told::SnapshotBytes(bytes.clone()),
             Reply::Unknown => Told::Unknown(Nothing {}),
             Reply::SessionExpired => Told::SessionExpired(Nothing {}),
             Reply::Forgotten => Told::Forgotten(Nothing {}),
@@ -417,6 +452,9 @@ impl TryFrom<ReplyMirror> for (u64, Reply) {
             Told::Busy(Nothing {}) => Reply::Refused(Refused::Busy),
             Told::TooLarge(Nothing {}) => Reply::Refused(Refused::TooLarge),
             Told::NotReady(Nothing {}) => Reply::Refused(Refused::NotReady),
+            Told::Unreadable(Nothing {}) => Reply::Refused(Refused::Unreadable),
+            Told::Status(bytes) => Reply::Status(Box::new(present("reply.status", status::decode(bytes))?)),
+            Told::SnapshotBytes(bytes) => Reply::SnapshotBytes(bytes),
             Told::Unknown(Nothing {}) => Reply::Unknown,
             Told::SessionExpired(Nothing {}) => Reply::SessionExpired,
             Told::Forgotten(Nothing {}) => Reply::Forgotten,

@@ -4,6 +4,7 @@
 
 use prost::Message as _;
 
+use crate::membership::is_address;
 use crate::types::{BootNumber, ClusterId, NodeId, Peer};
 
 use super::message::{KINDS_AT_FIRST, PeerMirror};
@@ -22,7 +23,7 @@ pub struct Hello {
     pub boot: BootNumber,
 }
 
-#[derive(Clone, Copy, PartialEq, prost::Message)]
+#[derive(Clone, PartialEq, prost::Message)]
 pub(in crate::server) struct HelloMirror {
     #[prost(fixed64, optional, tag = "1")]
     cluster: Option<u64>,
@@ -41,10 +42,13 @@ pub(in crate::server) struct HelloMirror {
     /// Set by a node that takes both sides for members of its cluster.
     #[prost(bool, optional, tag = "7")]
     pub(in crate::server) are_members: Option<bool>,
+    /// The address of the sender, if it is a member that knows it. A client names that of a member, when it invites a new node.
+    #[prost(string, optional, tag = "8")]
+    pub(in crate::server) address: Option<String>,
 }
 
 /// The abilities of the sender of a handshake.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::server) struct Abilities {
     /// True if it answers its clients' pings.
     pub(in crate::server) answers_pings: bool,
@@ -52,21 +56,24 @@ pub(in crate::server) struct Abilities {
     pub(in crate::server) kinds: u64,
     /// True if it takes both sides for members, and greets. The receiver may know better, and must be able to say so.
     pub(in crate::server) are_members: bool,
+    /// The address of a member that it names.
+    pub(in crate::server) address: Option<String>,
 }
 
 impl Default for Abilities {
     fn default() -> Self {
-        Self { answers_pings: false, kinds: KINDS_AT_FIRST, are_members: false }
+        Self { answers_pings: false, kinds: KINDS_AT_FIRST, are_members: false, address: None }
     }
 }
 
 /// Decodes a handshake, and what its sender is able to do.
 pub(in crate::server) fn decode_hello(payload: impl Payload) -> Result<(Hello, Abilities), WireError> {
-    let mirror = HelloMirror::decode(payload)?;
+    let mut mirror = HelloMirror::decode(payload)?;
     let abilities = Abilities {
         answers_pings: mirror.answers_pings == Some(true),
         kinds: mirror.kinds.unwrap_or(KINDS_AT_FIRST),
         are_members: mirror.are_members == Some(true),
+        address: mirror.address.take().filter(|address| is_address(address)),
     };
     Ok((mirror.try_into()?, abilities))
 }
@@ -81,6 +88,7 @@ impl From<&Hello> for HelloMirror {
             answers_pings: None,
             kinds: None,
             are_members: None,
+            address: None,
         }
     }
 }

@@ -22,6 +22,8 @@ mod client;
 
 mod hello;
 
+mod status;
+
 mod scan;
 
 use bytes::{Buf, Bytes};

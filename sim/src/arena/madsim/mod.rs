@@ -21,6 +21,8 @@ mod emit;
 mod env;
 mod gateway;
 mod halt;
+#[cfg(test)]
+mod joins;
 mod journal;
 mod limits;
 mod mocks;

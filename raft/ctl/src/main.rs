@@ -1,0 +1,5 @@
+//! The program `squallctl`.
+
+fn main() -> std::process::ExitCode {
+    squall_ctl::program::main()
+}

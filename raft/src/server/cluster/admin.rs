@@ -1,0 +1,427 @@
+//! The calls of operators: the status of members, changes of the members, handovers and snapshots.
+//!
+//! Each call finds the leader, waits for a change that is under way, and repeats itself if that is safe.
+//! Not here: the steps of a change ([`crate::core::membership`]).
+
+use std::fmt;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::errand::{Errand, Verdict};
+use super::member::{Attempts, Member};
+use super::{ClusterClient, Failure, Standing};
+use crate::core::handover::HandoverError;
+use crate::membership::{Change, ChangeError, Configuration};
+use crate::node::request::{Refused, Reply, Request};
+use crate::server::backoff::Backoff;
+use crate::server::env::Env;
+use crate::server::probe::{Found, Invitation, probe};
+use crate::server::status::NO_SESSION;
+use crate::server::tasks::lock;
+use crate::status::{self, Status};
+use crate::types::{LocalTime, LogId, LogIndex, NodeId};
+
+/// The shortest and the longest pause before a call is repeated.
+const PAUSE_NS: (u64, u64) = (10_000_000, 300_000_000);
+
+/// Time limit for the status of one member.
+const STATUS_NS: u64 = 2_000_000_000;
+
+/// A member, named by its id or its address. A text of digits is an id.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Who {
+    /// The member with this id.
+    Id(NodeId),
+    /// The member that the cluster knows at this address.
+    Address(String),
+}
+
+impl From<NodeId> for Who {
+    fn from(id: NodeId) -> Self {
+        Self::Id(id)
+    }
+}
+
+impl From<&str> for Who {
+    fn from(text: &str) -> Self {
+        text.parse().map_or_else(|_| Self::Address(text.to_owned()), |id| Self::Id(NodeId(id)))
+    }
+}
+
+impl From<&String> for Who {
+    fn from(text: &String) -> Self {
+        text.as_str().into()
+    }
+}
+
+impl fmt::Display for Who {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Id(id) => id.fmt(f),
+            Self::Address(address) => address.fmt(f),
+        }
+    }
+}
+
+impl Who {
+    /// Finds the one member that is meant.
+    fn among<'a>(&self, members: impl Iterator<Item = (NodeId, Option<&'a str>)> + Clone) -> Result<NodeId, Failure> {
+        let is_meant = |(id, address): &(NodeId, Option<&str>)| match self {
+            Self::Id(meant) => meant == id,
+            Self::Address(meant) => Some(meant.as_str()) == *address,
+        };
+        let found = match Vec::from_iter(members.clone().filter(is_meant))[..] {
+            [(id, _)] => return Ok(id),
+            [] => "no member",
+            _ => "several members at",
+        };
+        let all = Vec::from_iter(members.map(|(id, address)| format!("{id} ({})", address.unwrap_or("no address"))));
+        Err(Failure::UnknownMember(format!("found {found} {self}, expected one of {}", all.join(", "))))
+    }
+}
+
+/// The answer to a request for a snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Snapshot {
+    /// The member has taken a snapshot up to this entry.
+    Taken(LogIndex),
+    /// Its snapshot up to this entry already covers all that it has applied.
+    NothingNew(LogIndex),
+}
+
+impl<E: Env> ClusterClient<E> {
+    /// Waits until the leader has applied every command that it had accepted before this call. It writes an empty entry.
+    ///
+    /// # Errors
+    /// [`Failure::OutOfTime`] without a leader and a quorum.
+    pub async fn barrier(&self) -> Result<(), Failure> {
+        self.confirmed_leader(self.deadline()).await.map(drop)
+    }
+
+    /// The member that leads, as a quorum has confirmed during this call.
+    ///
+    /// # Errors
+    /// As [`Self::barrier`].
+    pub async fn verify_leader(&self) -> Result<NodeId, Failure> {
+        Ok(self.confirmed_leader(self.deadline()).await?.options.node)
+    }
+
+    /// The members as the leader sees them, with their addresses, lags and last contacts.
+    ///
+    /// # Errors
+    /// As [`Self::barrier`]. [`Self::statuses`] needs no leader.
+    pub async fn members(&self) -> Result<Vec<status::Member>, Failure> {
+        Ok(self.status_of_leader(self.deadline()).await?.members)
+    }
+
+    /// The status of one member. It needs no leader.
+    ///
+    /// # Errors
+    /// If there is no such member, or it does not answer.
+    pub async fn status(&self, who: impl Into<Who>) -> Result<Status, Failure> {
+        self.status_of(&*self.member(&who.into())?).await
+    }
+
+    /// The status of each member that this client knows, or the reason why it has none. It needs no leader.
+    pub async fn statuses(&self) -> Vec<(NodeId, String, Result<Status, Failure>)> {
+        let mut all = Vec::new();
+        for member in self.shared.present() {
+            all.push((member.options.node, member.options.address.clone(), self.status_of(&member).await));
+        }
+        all.sort_by_key(|(node, ..)| *node);
+        all
+    }
+
+    /// Makes the node at an address a voter, and returns its id when it has caught up. The node is a learner, or
+    /// [waits to be added](crate::Builder::wait_until_added), or is a [`Server`](crate::Server) with an empty folder.
+    ///
+    /// # Errors
+    /// [`Failure::Address`] if no such node is there, [`ChangeError::Nothing`] if it votes already, and those of [`Self::change`].
+    pub async fn add(&self, address: &str) -> Result<NodeId, Failure> {
+        let node = self.newcomer(address).await?;
+        self.change(Change::default().voter(node).at(node, address)).await.map(|()| node)
+    }
+
+    /// Like [`Self::add`], for a member without a vote. A voter loses its vote.
+    ///
+    /// # Errors
+    /// As [`Self::add`].
+    pub async fn add_learner(&self, address: &str) -> Result<NodeId, Failure> {
+        let node = self.newcomer(address).await?;
+        self.change(Change::default().learner(node).at(node, address)).await.map(|()| node)
+    }
+
+    /// Removes a member, and returns its id. A leader hands over when it is removed.
+    ///
+    /// # Errors
+    /// [`Failure::UnknownMember`], [`ChangeError::Silent`] if the members that answer would be no quorum, and those of
+    /// [`Self::change`].
+    pub async fn remove(&self, who: impl Into<Who>) -> Result<NodeId, Failure> {
+        let node = self.resolve(&who.into()).await?;
+        self.change(Change::default().without(node)).await.map(|()| node)
+    }
+
+    /// Puts the node at an address in the place of a member, in one change, and returns the new id.
+    ///
+    /// # Errors
+    /// Those of [`Self::add`] and [`Self::remove`].
+    pub async fn replace(&self, old: impl Into<Who>, address: &str) -> Result<NodeId, Failure> {
+        let old = self.resolve(&old.into()).await?;
+        let (new, members) = (self.newcomer(address).await?, self.configuration(self.deadline()).await?);
+        let change = match (members.is_witness(old), members.is_voter(old)) {
+            (true, _) => Change::default().witness(new),
+            (false, true) => Change::default().voter(new),
+            (false, false) => Change::default().learner(new),
+        };
+        self.change(change.at(new, address).without(old)).await.map(|()| new)
+    }
+
+    /// Carries out any change of the members.
+    ///
+    /// # Errors
+    /// [`Failure::Change`] if the members stay as they are. After [`Failure::Unknown`] the change may be done in part, or go on.
+    pub async fn change(&self, mut change: Change) -> Result<(), Failure> {
+        let until = self.deadline();
+        let before = self.configuration(until).await?;
+        change.apply_to(&before).map_err(Failure::Change)?;
+        if !change.renewed.is_empty() {
+            // A repetition would begin one more incarnation.
+            change.only_if.get_or_insert(before);
+        }
+        let (mut errand, mut pauses) = (Errand::default(), self.pauses());
+        loop {
+            let request = || Request::Change(change.clone());
+            let why = match self.shared.ask_on(&mut errand, until, request, &mut Attempts::new()).await? {
+                Verdict::Done(Reply::Changed { .. }) => return Ok(()),
+                Verdict::Done(Reply::NotChanged(why)) => why,
+                _ => return Err(Failure::Unknown(self.shared.standing())),
+            };
+            if why == ChangeError::Replaced {
+                errand.doubt();
+            }
+            if matches!(why, ChangeError::UnderWay | ChangeError::Replaced) && self.pause(&mut pauses, until).await {
+                continue;
+            }
+            if !errand.is_uncertain() {
+                return Err(Failure::Change(why));
+            }
+            // An earlier attempt may have done it, and its last step may not be committed yet.
+            while self.pause(&mut pauses, until).await {
+                match self.configuration(until).await {
+                    Ok(members) if members.is_joint() => {}
+                    Ok(members) if is_done(&change, &members) => return Ok(()),
+                    _ => break,
+                }
+            }
+            let leader = self.leader().unwrap_or_default();
+            return Err(Failure::Unknown(Standing([(leader, format!("answers a repetition of the change: {why}"))].into())));
+        }
+    }
+
+    /// Lets the first member that is ready take the leadership over, and returns its id.
+    ///
+    /// # Errors
+    /// [`Failure::Handover`] if the leader stays.
+    pub async fn hand_over(&self) -> Result<NodeId, Failure> {
+        self.pass_leadership(None).await
+    }
+
+    /// Lets one member take the leadership over, and returns its id. Nothing happens if it leads already.
+    ///
+    /// # Errors
+    /// [`Failure::Handover`] if the leader stays.
+    pub async fn hand_over_to(&self, who: impl Into<Who>) -> Result<NodeId, Failure> {
+        self.pass_leadership(Some(self.resolve(&who.into()).await?)).await
+    }
+
+    /// Lets a member campaign now. It never disturbs a working leader; [`Self::hand_over_to`] does that.
+    ///
+    /// # Errors
+    /// [`Refused::MayNotCampaign`] if the member leads, hears a leader, or has no vote.
+    pub async fn campaign(&self, who: impl Into<Who>) -> Result<(), Failure> {
+        self.order(&*self.member(&who.into())?, Request::Campaign, self.deadline()).await.map(drop)
+    }
+
+    /// Lets a member take a snapshot, and shorten its log.
+    ///
+    /// # Errors
+    /// [`Refused::NoSnapshot`] if its disk or its state machine refuses.
+    pub async fn snapshot(&self, who: impl Into<Who>) -> Result<Snapshot, Failure> {
+        match self.order(&*self.member(&who.into())?, Request::Snapshot, self.deadline()).await? {
+            Reply::SnapshotTaken { index } => Ok(Snapshot::Taken(index)),
+            Reply::NothingNew { index } => Ok(Snapshot::NothingNew(index)),
+            _ => Err(Failure::Unknown(self.shared.standing())),
+        }
+    }
+
+    /// The next bytes of a member's snapshot; none behind its end.
+    pub(in crate::server) async fn read_snapshot(&self, node: NodeId, last: LogId, offset: u64) -> Result<Bytes, Failure> {
+        let (member, until, mut pauses) = (self.member(&node.into())?, self.deadline(), self.pauses());
+        loop {
+            match self.order(&member, Request::ReadSnapshot { last, offset }, until).await {
+                Ok(Reply::SnapshotBytes(bytes)) => return Ok(bytes),
+                Err(Failure::Refused(Refused::NoSnapshot)) => return Err(Failure::Refused(Refused::NoSnapshot)),
+                _ if self.pause(&mut pauses, until).await => {}
+                Ok(_) | Err(Failure::Unknown(_)) => return Err(Failure::OutOfTime(self.shared.standing())),
+                Err(failure) => return Err(failure),
+            }
+        }
+    }
+
+    async fn pass_leadership(&self, to: Option<NodeId>) -> Result<NodeId, Failure> {
+        let (until, mut pauses) = (self.deadline(), self.pauses());
+        loop {
+            let leader = self.confirmed_leader(until).await?;
+            if let Some(to) = to.filter(|to| *to == leader.options.node) {
+                return Ok(to);
+            }
+            // The leader gives up first, so that its reason arrives.
+            let within_ns = until.0.saturating_sub(self.shared.env.now().0) / 2;
+            match self.order(&leader, Request::HandOver { to, within_ns }, until).await {
+                Ok(Reply::HandedOver { .. }) => {
+                    let next = self.confirmed_leader(until).await.map_err(|_| Failure::Unknown(self.shared.standing()))?;
+                    // Another member may have won the election.
+                    if to.is_none() && next.options.node != leader.options.node {
+                        return Ok(next.options.node);
+                    }
+                }
+                Ok(Reply::NotHandedOver(HandoverError::UnderWay)) | Err(Failure::Refused(Refused::NotLeader { .. }))
+                    if self.pause(&mut pauses, until).await => {}
+                Ok(Reply::NotHandedOver(why)) => return Err(Failure::Handover(why)),
+                Ok(_) => return Err(Failure::Unknown(self.shared.standing())),
+                Err(failure) => return Err(failure),
+            }
+        }
+    }
+
+    /// Sends a command without a session through the log. The member that answers has committed and applied it as the leader.
+    async fn confirmed_leader(&self, until: LocalTime) -> Result<Arc<Member<E>>, Failure> {
+        let request = || Request::Command { session: NO_SESSION, sequence: 1, first_outstanding: 1, command: Bytes::new() };
+        loop {
+            let mut errand = Errand::default();
+            match self.shared.ask_on(&mut errand, until, request, &mut Attempts::new()).await {
+                Ok(Verdict::Reopen) => return Ok(Arc::clone(&lock(&self.shared.members)[errand.asked])),
+                Ok(_) => {}
+                Err(Failure::Unknown(_)) if self.shared.env.now() < until => {}
+                Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
+                Err(failure) => return Err(failure),
+            }
+        }
+    }
+
+    /// Asks the leader something without an effect, until `take` accepts an answer.
+    async fn ask_leader<T>(&self, request: Request, until: LocalTime, take: fn(Reply) -> Option<T>) -> Result<T, Failure> {
+        let mut pauses = self.pauses();
+        loop {
+            let leader = self.confirmed_leader(until).await?;
+            let soon = self.shared.env.now().plus_ns(STATUS_NS).min(until);
+            match self.order(&leader, request.clone(), soon).await.map(take) {
+                Ok(Some(answer)) => return Ok(answer),
+                _ if self.pause(&mut pauses, until).await => {}
+                Err(failure @ Failure::Refused(_)) => return Err(failure),
+                _ => return Err(Failure::OutOfTime(self.shared.standing())),
+            }
+        }
+    }
+
+    async fn configuration(&self, until: LocalTime) -> Result<Configuration, Failure> {
+        let take = |reply| if let Reply::Members { members, .. } = reply { Some(members) } else { None };
+        self.ask_leader(Request::Members, until, take).await
+    }
+
+    pub(in crate::server) async fn status_of_leader(&self, until: LocalTime) -> Result<Status, Failure> {
+        let take = |reply| if let Reply::Status(status) = reply { Some(*status).filter(Status::is_leader) } else { None };
+        let status = self.ask_leader(Request::Status, until, take).await?;
+        self.shared.follow(&status, self.member(&status.id.into()).ok().as_ref().map(|known| known.options.address.as_str()));
+        Ok(status)
+    }
+
+    async fn status_of(&self, member: &Member<E>) -> Result<Status, Failure> {
+        match self.order(member, Request::Status, self.shared.env.now().plus_ns(STATUS_NS).min(self.deadline())).await {
+            Ok(Reply::Status(status)) => Ok(*status),
+            Ok(_) | Err(Failure::Unknown(_)) => {
+                Err(Failure::Address(format!("{}: found no status in time, or an older release", member.options.address)))
+            }
+            Err(failure) => Err(failure),
+        }
+    }
+
+    /// Sends one member a request, once.
+    async fn order(&self, member: &Member<E>, request: Request, until: LocalTime) -> Result<Reply, Failure> {
+        let patience_ns = until.0.saturating_sub(self.shared.env.now().0);
+        let standing = |said: &str| Standing([(member.options.node, said.to_owned())].into());
+        match member.ask(request, patience_ns, &mut Attempts::new()).await {
+            Ok(Reply::Refused(refused)) => Err(Failure::Refused(refused)),
+            Ok(Reply::Unknown) | Err(crate::server::client::Unanswered::Unknown) => {
+                Err(Failure::Unknown(standing("gave no answer")))
+            }
+            Ok(reply) => Ok(reply),
+            Err(_) => Err(Failure::Address(
+                member
+                    .trouble()
+                    .map_or_else(|| format!("found no connection to {}", member.options.address), |why| why.to_string()),
+            )),
+        }
+    }
+
+    /// A member that this client knows.
+    fn member(&self, who: &Who) -> Result<Arc<Member<E>>, Failure> {
+        let members = self.shared.present();
+        let node = who.among(members.iter().map(|member| (member.options.node, Some(member.options.address.as_str()))))?;
+        members.into_iter().find(|member| member.options.node == node).ok_or(Failure::Stopped)
+    }
+
+    /// A member that the leader knows.
+    async fn resolve(&self, who: &Who) -> Result<NodeId, Failure> {
+        let members = self.members().await?;
+        who.among(members.iter().map(|member| (member.id, member.address.as_deref())))
+    }
+
+    /// The id of the node at an address. A node that waits for a cluster is told of this one first.
+    async fn newcomer(&self, address: &str) -> Result<NodeId, Failure> {
+        let (until, mut pauses) = (self.deadline(), self.pauses());
+        let status = self.status_of_leader(until).await?;
+        let invitation = Invitation { cluster: status.cluster, address: status.leader_address().map(str::to_owned) };
+        let mut is_invited = false;
+        loop {
+            let found = match probe(&self.shared.env, address, Some(&invitation)).await {
+                Ok(Found { cluster: Some(cluster), node }) if cluster == status.cluster => return Ok(node),
+                Ok(Found { cluster: Some(cluster), .. }) => {
+                    let found = format!("{address}: found a member of cluster {cluster}, expected a node with an empty folder");
+                    return Err(Failure::Address(found));
+                }
+                Ok(Found { cluster: None, .. }) => format!("{address}: the node there has not come to this cluster; see its log"),
+                Err(trouble) if is_invited => trouble.to_string(),
+                Err(trouble) => return Err(Failure::Address(trouble.to_string())),
+            };
+            is_invited = true;
+            if !self.pause(&mut pauses, until).await {
+                return Err(Failure::Address(found));
+            }
+        }
+    }
+
+    fn pauses(&self) -> Backoff {
+        Backoff::new(PAUSE_NS.0, PAUSE_NS.1, self.shared.env.entropy())
+    }
+
+    /// Waits before a repetition. Returns false at once if no time would be left for it.
+    async fn pause(&self, pauses: &mut Backoff, until: LocalTime) -> bool {
+        let end = self.shared.env.now().plus_ns(pauses.next_delay_ns());
+        if end < until {
+            self.shared.env.sleep_until(end).await;
+        }
+        end < until
+    }
+}
+
+/// Returns whether the members are as a change wants them.
+fn is_done(change: &Change, members: &Configuration) -> bool {
+    let mut rest = change.clone();
+    rest.only_if = None;
+    rest.gone.retain(|node| members.contains(*node));
+    rest.apply_to(members) == Err(ChangeError::Nothing)
+}

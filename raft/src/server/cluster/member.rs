@@ -1,0 +1,72 @@
+//! A client's link to one member: a connection, or a call within the process.
+
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::sync::Arc;
+
+use crate::node::request::{Reply, Request};
+use crate::server::client::{Client, Options, Pending, Unanswered};
+use crate::server::dialling::Trouble;
+use crate::server::env::Env;
+use crate::types::NodeId;
+
+/// Hands a request to a server in this process. Returns `None` if that server has ended.
+pub(in crate::server) type Local = Box<dyn Fn(Request) -> Option<Pin<Box<dyn Future<Output = Reply> + Send>>> + Send + Sync>;
+
+/// The attempts of one query that may still get an answer.
+pub(super) type Attempts = BTreeMap<NodeId, Pending>;
+
+/// A member, and the way to it.
+pub(super) struct Member<E: Env> {
+    pub options: Options,
+    pub link: Link<E>,
+}
+
+pub(super) enum Link<E: Env> {
+    Remote(Client<E>),
+    Local(E, Local),
+    /// The node is no member any more. It keeps its place in the route.
+    Gone,
+}
+
+impl<E: Env> Member<E> {
+    pub fn connect(env: &E, options: Options) -> Arc<Self> {
+        Arc::new(Self { link: Link::Remote(Client::new(env.clone(), options.clone())), options })
+    }
+
+    pub const fn is_gone(&self) -> bool {
+        matches!(self.link, Link::Gone)
+    }
+
+    /// The reason why the last attempt to connect failed, if it did.
+    pub fn trouble(&self) -> Option<Trouble> {
+        match &self.link {
+            Link::Remote(client) => client.trouble(),
+            Link::Local(..) | Link::Gone => None,
+        }
+    }
+
+    /// Makes one attempt. A query is sent only once over a connection: a member answers each one, and copies would only queue behind
+    /// it. Other requests are sent again, because their way through the log may lose them.
+    pub async fn ask(&self, request: Request, patience_ns: u64, earlier: &mut Attempts) -> Result<Reply, Unanswered> {
+        let is_query = matches!(
+            request,
+            Request::Query { .. } | Request::LeaseQuery { .. } | Request::FollowerQuery { .. } | Request::LocalQuery { .. }
+        );
+        match &self.link {
+            Link::Remote(client) if is_query => {
+                client.ask_or_wait(request, patience_ns, earlier.entry(self.options.node).or_default()).await
+            }
+            Link::Remote(client) => client.ask(request, patience_ns).await,
+            Link::Local(env, call) => {
+                let reply = call(request).ok_or(Unanswered::NeverSent)?;
+                tokio::select! {
+                    biased;
+                    reply = reply => Ok(reply),
+                    () = env.sleep_until(env.now().plus_ns(patience_ns)) => Err(Unanswered::Unknown),
+                }
+            }
+            Link::Gone => Err(Unanswered::NeverSent),
+        }
+    }
+}

@@ -1,0 +1,192 @@
+//! A backup of a running cluster, and the folder of a new cluster that begins with one.
+//!
+//! A backup is the magic `SQUALLBK`, one [record](crate::store::snapshot) with the name of the state machine, and the file of a
+//! snapshot. The name is empty if the members have no handle. Each record has a checksum, and the last one marks the end.
+//!
+//! Not here: the log of the new folder ([`crate::store::revival`]).
+
+use std::io::{self, Read};
+
+use bytes::Bytes;
+use thiserror::Error;
+
+use super::finding::{draw, draw_id};
+use super::record::Record;
+use crate::applier::snapshot::is_last;
+use crate::node::request::Refused;
+use crate::process::{DiskError, DiskOp, DiskReply};
+use crate::server::cluster::{ClusterClient, Failure};
+use crate::server::env::Env;
+use crate::server::files::{Disk as _, Folder};
+use crate::server::native::Native;
+use crate::store::Identity;
+use crate::store::revival::{Execute, RevivalError, begin_with_snapshot};
+use crate::store::snapshot::{Records, SnapshotFault, SnapshotHeader, put_record};
+use crate::types::{ClusterId, LogId, LogIndex, NodeId, Peer};
+
+const MAGIC: &[u8; 8] = b"SQUALLBK";
+
+/// The length of a read. The name and the snapshot's header lie within the first one.
+const READ_BYTES: u64 = 1 << 20;
+
+/// The bytes of a backup, on their way from the leader.
+pub struct Backup<E: Env> {
+    client: ClusterClient<E>,
+    node: NodeId,
+    last: LogId,
+    /// The bytes before the snapshot, until they are taken.
+    head: Option<Bytes>,
+    offset: u64,
+    /// `None` behind the last record.
+    records: Option<Records>,
+}
+
+impl<E: Env> ClusterClient<E> {
+    /// Begins a backup that has every command that was answered before this call. The leader takes a snapshot for it.
+    ///
+    /// # Errors
+    /// Those of [`Self::barrier`] and [`Self::snapshot`].
+    pub async fn backup(&self) -> Result<Backup<E>, Failure> {
+        let node = self.status_of_leader(self.deadline()).await?.id;
+        self.snapshot(node).await?;
+        let status = self.status(node).await?;
+        let mut head = MAGIC.to_vec();
+        put_record(status.machine.unwrap_or_default().as_bytes(), &mut head);
+        Ok(Backup {
+            client: self.clone(),
+            node,
+            last: status.snapshot,
+            head: Some(head.into()),
+            offset: 0,
+            records: Some(Records::default()),
+        })
+    }
+}
+
+impl<E: Env> Backup<E> {
+    /// The last entry that the backup covers.
+    #[must_use]
+    pub const fn index(&self) -> LogIndex {
+        self.last.index
+    }
+
+    /// The next bytes; `None` when the backup is whole and all its checksums were right.
+    ///
+    /// # Errors
+    /// [`Refused::NoSnapshot`] if the snapshot is damaged, or the member has replaced it meanwhile. A new backup may succeed.
+    pub async fn next(&mut self) -> Result<Option<Bytes>, Failure> {
+        if self.head.is_some() {
+            return Ok(self.head.take());
+        }
+        let Some(records) = &mut self.records else { return Ok(None) };
+        let bytes = self.client.read_snapshot(self.node, self.last, self.offset).await?;
+        self.offset += bytes.len() as u64;
+        records.add(&bytes);
+        loop {
+            match records.take_record() {
+                Ok(Some(record)) if is_last(&record) => break self.records = None,
+                Ok(Some(_)) => {}
+                Ok(None) if !bytes.is_empty() => break,
+                Ok(None) | Err(_) => return Err(Failure::Refused(Refused::NoSnapshot)),
+            }
+        }
+        Ok(Some(bytes))
+    }
+}
+
+/// The only member of a cluster that begins with a backup.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Restored {
+    /// The new cluster. It has another id than the old one, so old members and clients cannot mix with it.
+    pub cluster: ClusterId,
+    /// The member.
+    pub node: NodeId,
+    /// The last entry that the backup covers.
+    pub index: LogIndex,
+    /// The name of the state machine; `None` for a backup of servers without a handle.
+    pub machine: Option<String>,
+}
+
+/// The reason why a backup was not restored. No member can start in the folder, which must be emptied.
+#[derive(Debug, Error)]
+#[non_exhaustive]
+pub enum RestoreFailure {
+    /// The bytes do not begin as a backup does.
+    #[error("found no backup, expected a file of `squallctl backup`")]
+    NoBackup,
+    /// A checksum is wrong, or the end is missing.
+    #[error("found a damaged or incomplete backup, expected a whole one")]
+    Damaged,
+    /// A later release has written the backup.
+    #[error("found version {0} of a backup, expected one that this release knows")]
+    Newer(u64),
+    /// The backup cannot be read.
+    #[error("the backup cannot be read: {0}")]
+    Read(io::Error),
+    /// The folder is not empty, or cannot be written.
+    #[error("{0}")]
+    Folder(String),
+}
+
+impl From<SnapshotFault> for RestoreFailure {
+    fn from(fault: SnapshotFault) -> Self {
+        if let SnapshotFault::Newer(version) = fault { Self::Newer(version) } else { Self::Damaged }
+    }
+}
+
+/// Writes the first member of a new cluster into an empty folder. Start a handle there, and let the others join it. This blocks.
+///
+/// # Errors
+/// See [`RestoreFailure`].
+pub fn restore(mut backup: impl Read, Folder { boot, mut files }: Folder) -> Result<Restored, RestoreFailure> {
+    if files.execute(&DiskOp::List) != Ok(DiskReply::Files(Vec::new())) {
+        return Err(RestoreFailure::Folder(format!("{}: found files, expected an empty folder", files.folder().display())));
+    }
+    let mut read = || {
+        let mut bytes = Vec::new();
+        backup.by_ref().take(READ_BYTES).read_to_end(&mut bytes).map(|_| Bytes::from(bytes))
+    };
+    let first = read().map_err(RestoreFailure::Read)?;
+    let mut records = Records::default();
+    records.add(first.strip_prefix(MAGIC).ok_or(RestoreFailure::NoBackup)?);
+    let mut next_record = || records.take_record()?.ok_or(SnapshotFault::Damaged);
+    let (name, header) = (next_record()?, SnapshotHeader::decode(&next_record()?)?);
+    let machine = Some(String::from_utf8_lossy(&name).into_owned()).filter(|name| !name.is_empty());
+
+    let env = Native::without_disk();
+    let (cluster, node) = (ClusterId(draw(&env, 15)), draw_id(&env));
+    let identity = Identity { cluster, me: Peer { node, ..Peer::default() } };
+    // A record has 8 bytes in front of its content.
+    let (mut rest, mut unread) = (Some(first.slice(MAGIC.len() + 8 + name.len()..)), None);
+    let mut old = |_: &DiskOp| {
+        let bytes = rest.take().map_or_else(&mut read, Ok).map_err(|error| unread = Some(error));
+        bytes.map(DiskReply::Bytes).or(Err(DiskError::Io))
+    };
+    let new = &mut |op: &DiskOp| files.execute(op);
+    let written = begin_with_snapshot(&header, identity, boot, &mut old, new)
+        .map_err(Some)
+        .and_then(|()| machine.iter().try_for_each(|machine| write_record(identity, machine, new)).or(Err(None)));
+    match (written, unread) {
+        (Ok(()), _) => Ok(Restored { cluster, node, index: header.last.index, machine }),
+        (_, Some(error)) => Err(RestoreFailure::Read(error)),
+        (Err(Some(RevivalError::Snapshot(fault))), None) => Err(fault.into()),
+        (Err(_), None) => Err(RestoreFailure::Folder(
+            files.last_failure().map_or_else(|| format!("{}: cannot be written", files.folder().display()), ToString::to_string),
+        )),
+    }
+}
+
+/// Gives a [revived](crate::store::revival) folder the record of a handle, if the old folder has one. Returns whether it has.
+///
+/// # Errors
+/// If the new folder cannot be written.
+#[doc(hidden)]
+pub fn revive_record(old: &mut Execute<'_>, identity: Identity, new: &mut Execute<'_>) -> Result<bool, DiskError> {
+    let Ok(DiskReply::Bytes(bytes)) = old(&Record::read()) else { return Ok(false) };
+    Record::decode(&bytes).map_or(Ok(false), |record| write_record(identity, &record.machine, new).map(|()| true))
+}
+
+fn write_record(Identity { cluster, me }: Identity, machine: &str, new: &mut Execute<'_>) -> Result<(), DiskError> {
+    Record::of_founder(cluster, me.node, machine.to_owned()).writes().iter().try_for_each(|op| new(op).map(drop))
+}

@@ -1,0 +1,311 @@
+//! The settings of a handle.
+//!
+//! Not here: what a start does with them ([`super::starting`]).
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use thiserror::Error;
+
+use super::machine::Typed;
+use super::type_name::name_of;
+use super::{Machine, Raft, Raw, Replicated, Role, nanos};
+use crate::applier::StateMachine;
+use crate::config::Config;
+use crate::server::cluster::Addresses;
+use crate::server::limits::Limits;
+use crate::server::network::{MemNetwork, Network};
+use crate::server::stores::{LogStore, MemDisk, SnapshotStore};
+use crate::server::tap::Tap;
+use crate::server::{Halted, StartError};
+use crate::types::{ClusterId, NodeId};
+
+/// The reason why a member did not start. Its folder keeps all that it had.
+#[derive(Error)]
+#[non_exhaustive]
+pub enum BuildError {
+    /// A setting is wrong.
+    #[error("{0}")]
+    Settings(String),
+    /// The engine refuses its settings, or the address is in use.
+    #[error(transparent)]
+    Server(#[from] StartError),
+    /// The folder cannot be opened, read or written.
+    #[error("{0}")]
+    Folder(String),
+    /// The settings, the folder and the cluster at the join address do not belong together.
+    #[error("{0}")]
+    Contradiction(String),
+    /// The node has found no cluster, or has not become a member. The next start goes on from there.
+    #[error("{0}")]
+    Join(String),
+    /// The node has halted while it started, for example at a damaged log.
+    #[error("{0}")]
+    Halted(Box<Halted>),
+    /// The member of this folder was removed from its cluster.
+    #[error("found the folder of a member that was removed from its cluster; it can join again with an empty folder")]
+    Removed,
+}
+
+/// The same as `Display`, because a `main` that returns an error prints this.
+impl fmt::Debug for BuildError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+/// The place of a member's files.
+pub(super) enum Place {
+    Folder(PathBuf),
+    Memory(MemDisk),
+}
+
+type Tune<T> = Vec<Box<dyn Fn(&mut T) + Send + Sync>>;
+
+/// The settings of a member. The same ones serve for its first start, each restart, and a start after its disk was lost.
+#[must_use = "a builder does nothing until it is started"]
+pub struct Builder<M: Replicated> {
+    pub(super) machine: M::Inner,
+    pub(super) tap: Option<Box<dyn Tap<M::Inner>>>,
+    pub(super) parts: Parts,
+    pub(super) settings: Settings,
+}
+
+/// The parts from which [`Builder::start`] makes the environment.
+pub(super) struct Parts {
+    pub place: Place,
+    pub network: Option<Arc<dyn Network>>,
+    #[cfg(feature = "tls")]
+    pub tls: Option<crate::server::network::Tls>,
+    pub log: Option<Box<dyn LogStore>>,
+    pub snapshots: Option<Box<dyn SnapshotStore>>,
+}
+
+/// The settings that hold in any environment.
+pub(super) struct Settings {
+    pub machine: String,
+    pub name: Option<String>,
+    pub listen: String,
+    pub advertise: Option<String>,
+    pub list: Vec<String>,
+    pub role: Role,
+    pub cluster: Option<ClusterId>,
+    pub join_within: Option<Duration>,
+    pub is_loopback_only: bool,
+    /// False if no member of an earlier cluster can know the address.
+    pub may_be_expected: bool,
+    pub snapshot_interval: Option<Duration>,
+    pub stops_when_removed: bool,
+    pub adopts: Option<(Config, BTreeMap<NodeId, String>)>,
+    pub config: Tune<Config>,
+    pub limits: Tune<Limits>,
+}
+
+impl<M: Machine> Raft<M> {
+    /// The settings of a member that keeps its data in this folder. The folder is made if it is missing.
+    pub fn builder(folder: impl Into<PathBuf>) -> Builder<M> {
+        Builder::new(folder.into(), name_of::<M>().to_owned(), Typed::new())
+    }
+
+    /// Starts a cluster of so many voters in this process, with disks and a network in memory. It is meant for tests. The network
+    /// cuts links by [`Self::address`].
+    ///
+    /// # Errors
+    /// If a member does not start.
+    pub async fn cluster_in_memory(members: usize) -> Result<(MemNetwork, Vec<Self>), BuildError> {
+        let (network, mut started) = (MemNetwork::new(), Vec::<Self>::new());
+        for number in 1..=members {
+            let mut builder = Self::builder("").in_memory(&network, &format!("node{number}:7000"), MemDisk::new());
+            builder.settings.may_be_expected = false;
+            started.push(builder.join(started.first().map(Self::address)).start().await?);
+        }
+        Ok((network, started))
+    }
+}
+
+impl<S: StateMachine + Send + 'static> Raft<Raw<S>> {
+    /// Like [`Raft::builder`], for a state machine of bytes that has applied nothing. A folder and a cluster keep its `name`, and
+    /// refuse another one.
+    pub fn builder_for(folder: impl Into<PathBuf>, name: &str, machine: S) -> Builder<Raw<S>> {
+        Builder::new(folder.into(), name.to_owned(), machine)
+    }
+}
+
+impl<M: Replicated> Builder<M> {
+    fn new(folder: PathBuf, name: String, machine: M::Inner) -> Self {
+        let parts = Parts {
+            place: Place::Folder(folder),
+            network: None,
+            #[cfg(feature = "tls")]
+            tls: None,
+            log: None,
+            snapshots: None,
+        };
+        let settings = Settings {
+            machine: name,
+            name: None,
+            listen: "127.0.0.1:0".to_owned(),
+            advertise: None,
+            list: Vec::new(),
+            role: Role::Voter,
+            cluster: None,
+            join_within: None,
+            is_loopback_only: true,
+            may_be_expected: true,
+            snapshot_interval: None,
+            stops_when_removed: true,
+            adopts: None,
+            config: Vec::new(),
+            limits: Vec::new(),
+        };
+        Self { machine, tap: None, parts, settings }
+    }
+
+    /// The host and port at which members and clients connect. Default: a free port on loopback. Any other host needs TLS, or
+    /// [`Self::trust_the_network`].
+    pub fn listen(mut self, address: impl Into<String>) -> Self {
+        self.settings.listen = address.into();
+        self
+    }
+
+    /// The address at which the others reach this member, if it is not the one of [`Self::listen`]. A member that listens on all
+    /// interfaces needs it, unless it finds itself in the list of [`Self::join`].
+    pub fn advertise(mut self, address: impl Into<String>) -> Self {
+        self.settings.advertise = Some(address.into());
+        self
+    }
+
+    /// The address of any member, or one list that is the same on all machines.
+    ///
+    /// A node with an empty folder joins the cluster that it finds there. If the list names the node itself, and all others in it
+    /// answer that they have no cluster either, one of them founds it. A node without any address founds a cluster of its own,
+    /// unless a member of its former cluster dials it within a second.
+    pub fn join(mut self, addresses: impl Addresses) -> Self {
+        self.settings.list.extend(addresses.into_list());
+        self
+    }
+
+    /// The longest time that a join may make no progress. Default 30 s, and no limit for [`Self::wait_until_added`].
+    pub fn join_within(mut self, limit: Duration) -> Self {
+        self.settings.join_within = Some(limit);
+        self
+    }
+
+    /// Joins without a vote. Such a node founds no cluster.
+    pub fn learner(mut self) -> Self {
+        self.settings.role = Role::Learner;
+        self
+    }
+
+    /// Lets a node with an empty folder change no members by itself. Its start waits until an operator [adds](Raft::add) it.
+    pub fn wait_until_added(mut self) -> Self {
+        self.settings.role = Role::Added;
+        self
+    }
+
+    /// The id of the cluster. A folder or a join address of another cluster is then refused. By default the founder draws an id.
+    pub fn cluster(mut self, cluster: ClusterId) -> Self {
+        self.settings.cluster = Some(cluster);
+        self
+    }
+
+    /// A name for people, which the member's status shows. With TLS, the default is the name in its certificate.
+    pub fn name(mut self, name: impl Into<String>) -> Self {
+        self.settings.name = Some(name.into());
+        self
+    }
+
+    /// Listens beyond loopback without TLS. Anybody who reaches the port can then read, write and change the members.
+    pub fn trust_the_network(mut self) -> Self {
+        self.settings.is_loopback_only = false;
+        self
+    }
+
+    /// Encrypts all connections, and admits members, operators and clients by their certificates.
+    #[cfg(feature = "tls")]
+    pub fn tls(mut self, tls: crate::server::network::Tls) -> Self {
+        self.parts.tls = Some(tls);
+        self
+    }
+
+    /// The shortest time without a leader before a member campaigns. The longest one is twice that, and heartbeats come three times
+    /// as often. It must be well above a round trip between members plus a sync of a disk. Default 150 ms.
+    pub fn election_timeout(self, shortest: Duration) -> Self {
+        let shortest_ns = nanos(shortest);
+        self.tune(move |Config { timing, .. }| {
+            (timing.election_timeout_min_ns, timing.election_timeout_max_ns) = (shortest_ns, shortest_ns.saturating_mul(2));
+            (timing.heartbeat_interval_ns, timing.disk_stall_ns) =
+                (shortest_ns / 3, timing.disk_stall_ns.max(shortest_ns.saturating_mul(10)));
+        })
+    }
+
+    /// The number of entries between two snapshots. Default 50,000, or 64 MiB of commands if that comes first.
+    pub fn snapshot_every(self, entries: u64) -> Self {
+        self.tune(move |config| config.snapshots.entries = entries)
+    }
+
+    /// Takes a snapshot after a random time between this one and twice this one, too, if anything is new.
+    pub fn snapshot_interval(mut self, interval: Duration) -> Self {
+        self.settings.snapshot_interval = Some(interval);
+        self
+    }
+
+    /// Lets a member go on after its removal. It then passes calls on to the cluster. By default it shuts down.
+    pub fn keep_running_when_removed(mut self) -> Self {
+        self.settings.stops_when_removed = false;
+        self
+    }
+
+    /// Changes any setting of the engine. The start sets `cluster`, `me`, `membership` and `initialize` afterwards.
+    pub fn tune(mut self, change: impl Fn(&mut Config) + Send + Sync + 'static) -> Self {
+        self.settings.config.push(Box::new(change));
+        self
+    }
+
+    /// Changes any limit of the server.
+    pub fn tune_limits(mut self, change: impl Fn(&mut Limits) + Send + Sync + 'static) -> Self {
+        self.settings.limits.push(Box::new(change));
+        self
+    }
+
+    /// Carries the member's traffic over another network than TCP.
+    pub fn network(mut self, network: impl Network) -> Self {
+        self.parts.network = Some(Arc::new(network));
+        self
+    }
+
+    /// Keeps the log and the vote in a store of one's own. The folder still holds who the member is.
+    pub fn log_store(mut self, store: impl LogStore) -> Self {
+        self.parts.log = Some(Box::new(store));
+        self
+    }
+
+    /// Keeps the snapshots in a store of one's own.
+    pub fn snapshot_store(mut self, store: impl SnapshotStore) -> Self {
+        self.parts.snapshots = Some(Box::new(store));
+        self
+    }
+
+    /// Runs the member at an address of a network in memory, with a disk in memory in the place of its folder. A clone of the disk
+    /// restarts it.
+    pub fn in_memory(mut self, network: &MemNetwork, address: &str, disk: MemDisk) -> Self {
+        self.parts.place = Place::Memory(disk);
+        self.network(network.at(address)).listen(address).trust_the_network()
+    }
+
+    /// Takes over the folder of a [`Server`](crate::Server), given its settings and peers. It uses `cluster`, `me` and `membership`,
+    /// and only at the first start. Members with and without a handle form one cluster, so they can be moved one by one.
+    pub fn adopt(mut self, config: &Config, peers: &BTreeMap<NodeId, String>) -> Self {
+        self.settings.adopts = Some((config.clone(), peers.clone()));
+        self
+    }
+
+    /// Shows each input and effect of the node to a tap, in the place of [`Tracing`](crate::Tracing).
+    pub fn tap(mut self, tap: impl Tap<M::Inner>) -> Self {
+        self.tap = Some(Box::new(tap));
+        self
+    }
+}

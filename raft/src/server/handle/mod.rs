@@ -1,0 +1,378 @@
+//! A typed handle on one member of a cluster. It joins by one address, and takes commands and reads at any member.
+//!
+//! [`Raft`] is a [`Server`] and a [`ClusterClient`] whose own member is a direct link. So sessions, repetitions and the search for
+//! the leader are those of every other client. It touches the outside through [`Env`] only, and a simulator can run it.
+//!
+//! Read next: `machine` adapts the types, `builder` and `starting` begin a member, `finding` and `joining` bring it into its
+//! cluster, and `record` remembers that. `reading` serves reads, `events` tells what happens, and `upkeep` keeps addresses right.
+
+mod backup;
+mod builder;
+mod events;
+mod finding;
+mod joining;
+mod machine;
+#[cfg(feature = "metrics")]
+mod metrics;
+mod reading;
+mod record;
+mod starting;
+mod type_name;
+mod upkeep;
+
+use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+#[doc(hidden)]
+pub use self::backup::revive_record;
+pub use self::backup::{Backup, RestoreFailure, Restored, restore};
+pub use self::builder::{BuildError, Builder};
+use self::events::Hub;
+pub use self::events::{Event, Leadership, Leaderships, Observer, Overflow};
+pub use self::machine::{Machine, Raw, Replicated};
+pub use self::reading::Consistency;
+use super::Server;
+use super::cluster::{ClusterClient, Failure, Snapshot, Standing, Who};
+use super::env::{Env, Task as _};
+use super::network::Standard;
+use super::shared_node::SharedNode;
+use super::stats::Stats;
+use super::tasks::lock;
+use crate::membership::Change;
+use crate::status::{Member, Status};
+use crate::types::{LogIndex, NodeId};
+
+/// A handle on one member of a cluster. Clones are cheap. The member stops at once when the last one is dropped;
+/// [`Self::shutdown`] stops it gracefully.
+///
+/// Each call has a time limit ([`Self::within`]), and its future may be dropped at any time. A command that was given up may still
+/// take effect.
+pub struct Raft<M: Replicated, E: Env = Standard> {
+    inner: Arc<Inner<M, E>>,
+    /// The member's client, with this handle's time limit.
+    client: ClusterClient<E>,
+    /// The lock only makes it `Sync`.
+    _owner: Arc<Mutex<Owner<M, E>>>,
+}
+
+/// A command that took effect.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Done<A> {
+    /// The state machine's answer.
+    pub answer: A,
+    /// An entry up to which the log includes the command. If the command was repeated after a lost answer, it is the entry of the
+    /// repetition; [`Applying`](crate::Applying) tells the state machine the first one.
+    pub index: LogIndex,
+}
+
+/// The role that a node with an empty folder wants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Role {
+    Voter,
+    Learner,
+    /// The one that an operator gives it.
+    Added,
+}
+
+/// What the handles and the upkeep of a member share.
+struct Inner<M: Replicated, E: Env> {
+    env: E,
+    id: NodeId,
+    address: String,
+    /// `None` from the beginning of a shutdown.
+    server: Mutex<Option<Server<M::Inner, E>>>,
+    /// Weak, because a shutdown waits until the state machine is dropped.
+    shared: Weak<SharedNode<M::Inner, E>>,
+    /// Held during a shutdown.
+    stopping: tokio::sync::Mutex<()>,
+    /// The figures at the beginning of the shutdown.
+    last: Mutex<(Status, Stats)>,
+    client: ClusterClient<E>,
+    hub: Arc<Hub>,
+    has_joined: AtomicBool,
+    #[cfg(feature = "metrics")]
+    apply_seconds: ::metrics::Histogram,
+}
+
+/// Ends the member when the last handle is dropped.
+struct Owner<M: Replicated, E: Env> {
+    inner: Arc<Inner<M, E>>,
+    upkeep: E::Task,
+}
+
+impl<M: Replicated, E: Env> Drop for Owner<M, E> {
+    fn drop(&mut self) {
+        self.upkeep.abort();
+        drop(self.inner.take_server(Failure::Stopped));
+        self.inner.client.close();
+    }
+}
+
+impl<M: Replicated, E: Env> Clone for Raft<M, E> {
+    fn clone(&self) -> Self {
+        Self { inner: Arc::clone(&self.inner), client: self.client.clone(), _owner: Arc::clone(&self._owner) }
+    }
+}
+
+impl<M: Replicated, E: Env> fmt::Debug for Raft<M, E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Raft({})", self.status())
+    }
+}
+
+/// Commands, and the end.
+impl<M: Replicated, E: Env> Raft<M, E> {
+    /// The same member with another time limit for each call. Default 10 s.
+    #[must_use]
+    pub fn within(&self, limit: Duration) -> Self {
+        Self { client: self.client.within(limit), ..self.clone() }
+    }
+
+    /// Has a command carried out exactly once, whichever member leads.
+    ///
+    /// # Errors
+    /// After [`Failure::Unknown`], the command may have taken effect. After [`Failure::Answer`] it has. After any other, it never will.
+    pub async fn apply(&self, command: M::Command) -> Result<Done<M::Answer>, Failure> {
+        #[cfg(feature = "metrics")]
+        let began = self.inner.env.now();
+        let done = self.client()?.apply::<M>(command).await;
+        #[cfg(feature = "metrics")]
+        self.inner.apply_seconds.record(Duration::from_nanos(self.inner.env.now().0.saturating_sub(began.0)));
+        done.map_err(|failure| match failure {
+            Failure::NoMember(_) => self.inner.hub.view().err().unwrap_or(failure),
+            other => other,
+        })
+    }
+
+    /// Stops the member. It answers the requests that it has accepted, and a leader hands over first. The folder is free afterwards.
+    /// Later calls of any clone fail with [`Failure::Stopped`], but this one may be repeated.
+    ///
+    /// # Errors
+    /// [`Failure::Halted`] if the member had halted before. It is stopped nevertheless.
+    pub async fn shutdown(&self) -> Result<(), Failure> {
+        self.inner.stop(Failure::Stopped).await;
+        self.inner.client.close();
+        match self.inner.hub.view() {
+            Err(halted @ Failure::Halted(_)) => Err(halted),
+            _ => Ok(()),
+        }
+    }
+
+    /// Waits until the member has ended, and returns why: [`Failure::Stopped`], [`Failure::Removed`] or [`Failure::Halted`]. It has
+    /// no time limit. A service should exit then.
+    pub async fn ended(&self) -> Failure {
+        self.inner.hub.until(|_| None::<()>).await.err().unwrap_or(Failure::Stopped)
+    }
+
+    /// This member's client of the whole cluster, which can also ask and order other members.
+    ///
+    /// # Errors
+    /// The reason why this member has ended.
+    pub fn client(&self) -> Result<&ClusterClient<E>, Failure> {
+        self.inner.hub.view().map(|_| &self.client)
+    }
+
+    /// Waits for work at this member until the time limit. That work has no effect.
+    async fn in_time<T>(&self, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+        let until = self.client.deadline();
+        tokio::select! {
+            biased;
+            result = work => result,
+            () = self.inner.env.sleep_until(until) => Err(Failure::OutOfTime(Standing([(self.id(), self.status().to_string())].into()))),
+        }
+    }
+}
+
+/// Being told.
+impl<M: Replicated, E: Env> Raft<M, E> {
+    /// The id of this member. It belongs to the folder.
+    #[must_use]
+    pub fn id(&self) -> NodeId {
+        self.inner.id
+    }
+
+    /// The address at which members and clients reach this member.
+    #[must_use]
+    pub fn address(&self) -> &str {
+        &self.inner.address
+    }
+
+    /// How this member is: its role, term, leader and indexes, and the lag, last contact and breaker of each peer.
+    #[must_use]
+    pub fn status(&self) -> Status {
+        self.inner.status()
+    }
+
+    /// The counters of its connections since the start.
+    #[must_use]
+    pub fn stats(&self) -> Stats {
+        self.inner.stats()
+    }
+
+    /// The present leadership, and then each change of it.
+    #[must_use]
+    pub fn leadership(&self) -> Leaderships {
+        self.inner.hub.leaderships()
+    }
+
+    /// The events from now on that pass a filter, in a queue of this capacity. The filter runs under the node's lock, so it must be
+    /// quick and must not call the handle.
+    #[must_use]
+    pub fn observe(&self, filter: impl Fn(&Event) -> bool + Send + 'static, capacity: usize, overflow: Overflow) -> Observer {
+        self.inner.hub.observe(Box::new(filter), capacity, overflow)
+    }
+
+    /// Waits until this member knows a leader, and returns it.
+    ///
+    /// # Errors
+    /// [`Failure::OutOfTime`], or the reason why this member has ended.
+    pub async fn wait_for_leader(&self) -> Result<NodeId, Failure> {
+        self.in_time(self.inner.hub.until(|view| view.leadership.leader)).await
+    }
+
+    /// Waits until this member has applied the entry with an index, and returns the last one that it has applied.
+    ///
+    /// # Errors
+    /// As [`Self::wait_for_leader`].
+    pub async fn wait_applied(&self, index: LogIndex) -> Result<LogIndex, Failure> {
+        self.in_time(self.inner.hub.until(|view| Some(view.applied).filter(|applied| *applied >= index))).await
+    }
+}
+
+/// The calls of operators. Each works at any member, and fails as the call of the same name on [`ClusterClient`].
+impl<M: Replicated, E: Env> Raft<M, E> {
+    /// The members as the leader sees them: [`ClusterClient::members`].
+    pub async fn members(&self) -> Result<Vec<Member>, Failure> {
+        self.client()?.members().await
+    }
+
+    /// Makes the node at an address a voter: [`ClusterClient::add`].
+    pub async fn add(&self, address: &str) -> Result<NodeId, Failure> {
+        self.client()?.add(address).await
+    }
+
+    /// Makes the node at an address a learner: [`ClusterClient::add_learner`].
+    pub async fn add_learner(&self, address: &str) -> Result<NodeId, Failure> {
+        self.client()?.add_learner(address).await
+    }
+
+    /// Removes a member, which may be this one: [`ClusterClient::remove`].
+    pub async fn remove(&self, who: impl Into<Who>) -> Result<NodeId, Failure> {
+        self.client()?.remove(who).await
+    }
+
+    /// Puts the node at an address in the place of a member: [`ClusterClient::replace`].
+    pub async fn replace(&self, old: impl Into<Who>, address: &str) -> Result<NodeId, Failure> {
+        self.client()?.replace(old, address).await
+    }
+
+    /// Carries out any change of the members: [`ClusterClient::change`].
+    pub async fn change(&self, change: Change) -> Result<(), Failure> {
+        self.client()?.change(change).await
+    }
+
+    /// Lets another member than the present leader lead: [`ClusterClient::hand_over`].
+    pub async fn hand_over(&self) -> Result<NodeId, Failure> {
+        self.client()?.hand_over().await
+    }
+
+    /// Lets one member lead: [`ClusterClient::hand_over_to`].
+    pub async fn hand_over_to(&self, who: impl Into<Who>) -> Result<NodeId, Failure> {
+        self.client()?.hand_over_to(who).await
+    }
+
+    /// Lets this member campaign now: [`ClusterClient::campaign`].
+    pub async fn campaign(&self) -> Result<(), Failure> {
+        self.client()?.campaign(self.id()).await
+    }
+
+    /// Lets this member take a snapshot: [`ClusterClient::snapshot`].
+    pub async fn snapshot(&self) -> Result<Snapshot, Failure> {
+        self.client()?.snapshot(self.id()).await
+    }
+}
+
+/// Typed calls from outside of the members.
+impl<E: Env> ClusterClient<E> {
+    /// Has a command of a state machine carried out exactly once, like [`Raft::apply`].
+    ///
+    /// # Errors
+    /// As [`Raft::apply`]. A cluster of another state machine, or of an older version, refuses the command.
+    pub async fn apply<M: Replicated>(&self, command: M::Command) -> Result<Done<M::Answer>, Failure> {
+        let (index, answer) = self.command_at(M::encode(command)?).await?;
+        Ok(Done { answer: M::decode(answer).map_err(Failure::Answer)?, index })
+    }
+
+    /// Asks [`Machine::query`] at a state that reflects every command that was answered before. [`Self::reading`] chooses the way.
+    ///
+    /// # Errors
+    /// [`Failure::Invalid`] if the state machine does not answer this command as a query, and those of [`Self::query`].
+    pub async fn read<M: Replicated>(&self, query: M::Command) -> Result<M::Answer, Failure> {
+        M::decode(self.query(M::encode(query)?).await?).map_err(Failure::Invalid)
+    }
+
+    /// Like [`Self::read`], at the state that any member has now, which may be old. The index says how old.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub async fn read_local<M: Replicated>(&self, query: M::Command) -> Result<Done<M::Answer>, Failure> {
+        let (index, answer) = self.local_query(M::encode(query)?).await?;
+        Ok(Done { answer: M::decode(answer).map_err(Failure::Invalid)?, index })
+    }
+}
+
+impl<M: Replicated, E: Env> Inner<M, E> {
+    /// The node, or the reason why the member has ended.
+    fn running(&self) -> Result<Arc<SharedNode<M::Inner, E>>, Failure> {
+        self.hub.view().and_then(|_| self.shared.upgrade().ok_or(Failure::Stopped))
+    }
+
+    fn status(&self) -> Status {
+        lock(&self.server).as_ref().map_or_else(|| lock(&self.last).0.clone(), Server::status)
+    }
+
+    fn stats(&self) -> Stats {
+        lock(&self.server).as_ref().map_or_else(|| lock(&self.last).1, Server::stats)
+    }
+
+    fn has_joined(&self) -> bool {
+        self.has_joined.load(Ordering::Acquire)
+    }
+
+    fn is_address_in_log(&self) -> bool {
+        self.running().is_ok_and(|shared| shared.look(|node| node.members().address(self.id) == Some(&self.address)))
+    }
+
+    fn hear_address(&self, member: NodeId, address: &str) {
+        self.shared.upgrade().iter().for_each(|shared| shared.hear_address(member, address));
+    }
+
+    fn pause(&self, span_ns: u64) -> impl Future<Output = ()> + use<M, E> {
+        let env = self.env.clone();
+        async move { env.sleep_until(env.now().plus_ns(span_ns)).await }
+    }
+
+    /// Ends the member for its callers, and returns its server if that still runs.
+    fn take_server(&self, why: Failure) -> Option<Server<M::Inner, E>> {
+        self.hub.end(why);
+        let server = &mut *lock(&self.server);
+        *lock(&self.last) =
+            server.as_ref().map(|server| (Status { role: None, leader: None, ..server.status() }, server.stats()))?;
+        server.take()
+    }
+
+    async fn stop(&self, why: Failure) {
+        let _stopping = self.stopping.lock().await;
+        if let Some(server) = self.take_server(why) {
+            server.shutdown().await;
+        }
+    }
+}
+
+/// A duration in the engine's unit. One beyond its range is for ever.
+fn nanos(duration: Duration) -> u64 {
+    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+}

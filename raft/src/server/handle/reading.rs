@@ -1,0 +1,121 @@
+//! Reads at a handle: the member makes sure that its state is recent enough, and lends it to a closure.
+//!
+//! Not here: the loan (`server/applying.rs`), and what each kind of read relies on ([`crate::node::request`]).
+
+use std::panic::resume_unwind;
+
+use bytes::Bytes;
+
+use super::{Raft, Replicated};
+use crate::node::request::{Refused, Reply, Request};
+use crate::server::answers::Answer;
+use crate::server::cluster::Failure;
+use crate::server::env::Env;
+use crate::types::LogIndex;
+
+/// The pause before a read is tried again, for example during an election.
+const PAUSE_NS: u64 = 10_000_000;
+
+/// How recent the state of a read must be.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Consistency {
+    /// It reflects every command that was answered before, at any member. The leader asks a quorum for that.
+    #[default]
+    Linearizable,
+    /// The same, but a leader relies on clocks and asks nobody. Do not use it on machines that may be paused: see
+    /// [`Config::clock_drift_ppm`](crate::Config::clock_drift_ppm).
+    Lease,
+    /// It includes the entry with this index, such as that of an [earlier command](super::Done::index). It needs no leader.
+    AtLeast(LogIndex),
+    /// It is what this member has now, which may be old. It needs no leader.
+    Local,
+}
+
+impl<M: Replicated, E: Env> Raft<M, E> {
+    /// Looks at a state that reflects every command that was answered before, at any member.
+    ///
+    /// The closure runs on the thread of the state machine. Commands wait for it, but elections and replication do not.
+    ///
+    /// # Errors
+    /// [`Failure::OutOfTime`] without a leader and a quorum, or the reason why this member has ended.
+    pub async fn read<R: Send + 'static>(&self, read: impl FnOnce(&M::State) -> R + Send + 'static) -> Result<R, Failure> {
+        self.read_with(Consistency::Linearizable, read).await
+    }
+
+    /// Like [`Self::read`], with another consistency.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub async fn read_with<R, F>(&self, consistency: Consistency, read: F) -> Result<R, Failure>
+    where
+        R: Send + 'static,
+        F: FnOnce(&M::State) -> R + Send + 'static,
+    {
+        let mut read = move |inner: &M::Inner| M::state(inner).map(read);
+        let work = async {
+            self.catch_up(consistency).await?;
+            loop {
+                let shared = self.inner.running()?;
+                let turn = shared.turn().await;
+                match shared.read_beside(read) {
+                    Ok(lent) => match lent.await {
+                        Ok((_, Ok(Some(result)))) => return Ok(result),
+                        Ok((_, Err(panic))) => resume_unwind(panic),
+                        Ok((_, Ok(None))) | Err(_) => return Err(self.inner.running().err().unwrap_or(Failure::Stopped)),
+                    },
+                    Err(back) => read = back,
+                }
+                if self.status().member(self.id()).is_some_and(|me| me.kind == crate::status::Kind::Witness) {
+                    return Err(Failure::Invalid("found a witness, expected a member with a state to read".to_owned()));
+                }
+                // The node reads its disk, or a read that was given up still has the state machine.
+                drop(turn);
+                self.inner.pause(PAUSE_NS / 10).await;
+            }
+        };
+        self.in_time(work).await
+    }
+
+    /// Waits until the leader has applied every command that it had accepted before this call, and this member has, too.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub async fn barrier(&self) -> Result<(), Failure> {
+        self.client()?.barrier().await?;
+        self.in_time(self.catch_up(Consistency::Linearizable)).await
+    }
+
+    /// Checks with a quorum that this member leads.
+    ///
+    /// # Errors
+    /// [`Refused::NotLeader`] with the leader, if this member knows it.
+    pub async fn verify_leader(&self) -> Result<(), Failure> {
+        self.in_time(async { self.confirm(Request::Query { query: Bytes::new() }).await?.map_err(Failure::Refused) }).await
+    }
+
+    /// Waits until the state is recent enough.
+    async fn catch_up(&self, consistency: Consistency) -> Result<(), Failure> {
+        loop {
+            let request = match consistency {
+                Consistency::Local => return self.inner.hub.until(|view| view.is_running.then_some(())).await,
+                Consistency::AtLeast(index) => return self.inner.hub.until(|view| (view.applied >= index).then_some(())).await,
+                Consistency::Lease if self.inner.hub.view()?.leadership.is_leader => Request::LeaseQuery { query: Bytes::new() },
+                Consistency::Lease | Consistency::Linearizable => Request::FollowerQuery { query: Bytes::new() },
+            };
+            if self.confirm(request).await?.is_ok() {
+                return Ok(());
+            }
+            self.inner.pause(PAUSE_NS).await;
+        }
+    }
+
+    /// Waits until the node could answer a query, and leaves it unanswered.
+    async fn confirm(&self, query: Request) -> Result<Result<(), Refused>, Failure> {
+        Ok(match self.inner.running()?.ask(query).await {
+            Answer::Query(..) => Ok(()),
+            Answer::Reply(Reply::Refused(refused), _) => Err(refused),
+            Answer::Reply(..) => Err(Refused::NotReady),
+        })
+    }
+}

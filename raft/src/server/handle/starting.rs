@@ -1,0 +1,340 @@
+//! The start of a handle: it opens the folder, finds the cluster, boots a server, and joins.
+//!
+//! A node's record is durable before its log begins, and its log before it asks to join. So a crash at any moment leaves either an
+//! empty folder, or a node that the next start continues.
+//!
+//! Not here: the search for the cluster ([`super::finding`]), the changes of a join ([`super::joining`]).
+
+use core::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use super::builder::{Parts, Place, Settings};
+use super::events::{Feeder, Hub};
+use super::finding::{Search, draw_id};
+use super::joining::Join;
+use super::record::{self, Content, Record};
+use super::upkeep::Upkeep;
+use super::{BuildError, Builder, Consistency, Inner, Owner, Raft, Replicated, Role, nanos};
+use crate::applier::StateMachine;
+use crate::config::Config;
+use crate::membership::is_address;
+use crate::node::NodeConfig;
+use crate::server::client::Options;
+use crate::server::cluster::{ClusterClient, Failure};
+use crate::server::env::{Env, Listener as _};
+use crate::server::files::{Folder, PeersFile};
+use crate::server::limits::Limits;
+use crate::server::native::Native;
+use crate::server::network::{Standard, Tcp};
+use crate::server::probe::{Found, Responder};
+use crate::server::shared_node::SharedNode;
+use crate::server::status::Profile;
+use crate::server::tap::Tap;
+use crate::server::{Server, ServerConfig, listen_at};
+use crate::types::{BootNumber, ClusterId, NodeId};
+
+const JOIN_WITHIN: Duration = Duration::from_secs(30);
+
+/// The entries and the bytes of commands between two snapshots.
+const SNAPSHOT_AFTER: (u64, u64) = (50_000, 64 << 20);
+
+/// The least time for a handshake. One of TLS takes several round trips.
+const HANDSHAKE_NS: u64 = 1_000_000_000;
+
+impl<M: Replicated> Builder<M> {
+    /// Starts the member on the present tokio runtime.
+    ///
+    /// A first start returns when the node is a member and has caught up. A restart returns when the node has read its folder; it
+    /// does not wait for a leader. The future may be dropped at any time.
+    ///
+    /// # Errors
+    /// See [`BuildError`].
+    pub async fn start(self) -> Result<Raft<M>, BuildError> {
+        let Self { machine, tap, parts, mut settings } = self;
+        settings.check()?;
+        let Parts { place, network, log, snapshots, .. } = parts;
+        let (mut native, boot, file) = match place {
+            Place::Memory(disk) => (Native::in_memory(disk.clone()), disk.next_boot(), None),
+            Place::Folder(path) if path.as_os_str().is_empty() => {
+                return Err(BuildError::Settings("folder: found an empty path, expected the folder of this member".to_owned()));
+            }
+            Place::Folder(path) => {
+                let Folder { boot, files } = Folder::open(&path).map_err(|error| BuildError::Folder(error.to_string()))?;
+                let path = std::path::absolute(&path).unwrap_or(path);
+                (Native::new(files), boot, Some(PeersFile::open(&path).map_err(BuildError::Folder)?))
+            }
+        };
+        if let Some(store) = log {
+            native = native.with_log_store(store);
+        }
+        if let Some(store) = snapshots {
+            native = native.with_snapshot_store(store);
+        }
+        let network = network.unwrap_or_else(|| Arc::new(Tcp::default()));
+        #[cfg(feature = "tls")]
+        let network = match parts.tls {
+            Some(tls) if tls.role() != crate::server::network::Role::Member => {
+                let found = format!("tls: found a certificate of the {} {}, expected one of a member", tls.role(), tls.name());
+                return Err(BuildError::Settings(found));
+            }
+            Some(tls) => {
+                settings.is_loopback_only = false;
+                settings.name.get_or_insert_with(|| tls.name().to_owned());
+                tls.over(network)
+            }
+            None => network,
+        };
+        settings.may_be_expected &= !settings.listen.ends_with(":0");
+        start(Standard::new(native, network), boot, settings, file, machine, tap).await
+    }
+
+    /// Like [`Self::start`], in another environment, such as a simulator's. Its disk and its network take the place of the folder,
+    /// the network and the stores of this builder. `boot` must be larger than at each earlier start on that disk.
+    ///
+    /// # Errors
+    /// See [`BuildError`].
+    pub async fn start_in<E: Env>(self, env: E, boot: BootNumber) -> Result<Raft<M, E>, BuildError> {
+        let Self { machine, tap, settings, .. } = self;
+        settings.check()?;
+        start(env, boot, settings, None, machine, tap).await
+    }
+}
+
+impl Settings {
+    /// Finds the mistakes that need no folder and no network.
+    fn check(&self) -> Result<(), BuildError> {
+        let listen = self.listen.strip_suffix(":0").map_or_else(|| self.listen.clone(), |host| format!("{host}:1"));
+        let named = [("listen", &listen)].into_iter().chain(self.advertise.iter().map(|address| ("advertise", address)));
+        for (setting, address) in named.chain(self.list.iter().map(|address| ("join", address))) {
+            let is_nowhere = setting == "advertise" && address.parse().is_ok_and(|at: SocketAddr| at.ip().is_unspecified());
+            if !is_address(address) || address.contains('/') || is_nowhere {
+                let found = address.escape_debug();
+                return Err(BuildError::Settings(format!(
+                    "{setting}: found `{found}`, expected a host and a port such as 10.0.0.4:7000"
+                )));
+            }
+        }
+        if self.snapshot_interval.is_some_and(|interval| interval.is_zero()) {
+            return Err(BuildError::Settings("snapshot_interval: found 0, expected a time".to_owned()));
+        }
+        let (config, limits) = self.for_engine(&Record::of_founder(ClusterId(1), NodeId(1), String::new()), false);
+        Ok(limits.validate_with(&config)?)
+    }
+
+    fn for_engine(&self, record: &Record, initialize: bool) -> (Config, Limits) {
+        let mut config = Config::new(record.cluster, record.me.node, record.first.clone());
+        (config.snapshots.entries, config.snapshots.bytes) = SNAPSHOT_AFTER;
+        self.config.iter().for_each(|change| change(&mut config));
+        let config = Config { cluster: record.cluster, me: record.me, membership: record.first.clone(), initialize, ..config };
+        let mut limits = Limits::for_config(&config);
+        limits.handshake_ns = limits.handshake_ns.max(HANDSHAKE_NS);
+        self.limits.iter().for_each(|change| change(&mut limits));
+        (config, limits)
+    }
+
+    /// The address at which the others reach a node that listens at `bound`; `None` if that is all interfaces.
+    fn own_address(&self, bound: &str) -> Result<Option<String>, BuildError> {
+        let host = bound.parse().ok().map(|at: SocketAddr| at.ip());
+        if self.is_loopback_only && host.is_some_and(|host| !host.is_loopback()) {
+            return Err(BuildError::Settings(format!(
+                "listen: found {}, where anybody could read, write and change the members; expected a loopback address, `tls`, \
+                 or `trust_the_network`",
+                self.listen
+            )));
+        }
+        let named = if self.listen.ends_with(":0") { bound } else { &self.listen };
+        Ok(self.advertise.clone().or_else(|| host.is_none_or(|host| !host.is_unspecified()).then(|| named.to_owned())))
+    }
+
+    /// The record of a folder that was used before, if it fits the settings. An adopted folder gets its record now.
+    async fn record_of<E: Env>(&self, env: &E, content: &mut Content) -> Result<Option<Record>, BuildError> {
+        let folder = record::path_of(env, "");
+        let record = match (content.record.take(), &self.adopts) {
+            (Some(record), _) => record,
+            (None, _) if !content.was_used => return Ok(None),
+            (None, Some((Config { cluster, me, membership, .. }, peers))) => {
+                content.is_adopted = true;
+                Record {
+                    cluster: *cluster,
+                    me: *me,
+                    machine: self.machine.clone(),
+                    first: membership.clone(),
+                    peers: peers.clone(),
+                }
+            }
+            (None, None) => {
+                return Err(BuildError::Contradiction(format!(
+                    "{folder}: found a log without the file `member`, expected an empty folder or one of a handle; \
+                     `Builder::adopt` takes over the folder of a `Server`"
+                )));
+            }
+        };
+        let found = match self.cluster {
+            Some(cluster) if cluster != record.cluster => {
+                format!("cluster {}, expected one of cluster {cluster}", record.cluster)
+            }
+            _ if record.machine != self.machine => {
+                format!("the state machine {}, expected one of {}", record.machine, self.machine)
+            }
+            _ => return Ok(Some(record)),
+        };
+        Err(BuildError::Contradiction(format!("{folder}: found the folder of {found}")))
+    }
+}
+
+/// The result of the steps before the server boots.
+struct Prepared {
+    record: Record,
+    address: String,
+    /// Members that have answered at the addresses of the list.
+    answered: Vec<(NodeId, String)>,
+    /// True if the node is new, and one of a list that is the same everywhere.
+    is_listed: bool,
+}
+
+/// Finds out who the node is, and makes that durable.
+async fn prepare<E: Env>(
+    env: &E,
+    settings: &Settings,
+    listener: &mut E::Listener,
+    known: Option<Record>,
+    file: Option<&PeersFile>,
+) -> Result<Prepared, BuildError> {
+    let node = known.as_ref().map_or_else(|| draw_id(env), |record| record.me.node);
+    let responder = Responder::new(Found { cluster: known.as_ref().map(|record| record.cluster), node });
+    let (_, limits) = settings.for_engine(&Record::of_founder(ClusterId(1), node, String::new()), false);
+    let mut search = Search {
+        env,
+        responder: &responder,
+        list: &settings.list,
+        own_address: settings.own_address(&listener.address())?,
+        machine: &settings.machine,
+        cluster: settings.cluster,
+        role: settings.role,
+        quiet_until: env.now().plus_ns(if settings.may_be_expected { limits.redial_max_ns.saturating_mul(3) } else { 0 }),
+        no_founding: file.filter(|file| !file.addresses().is_empty()).map(|file| {
+            format!(
+                "found {} of a former member, but no log and no other member; mount the log's volume, or remove that file to \
+                 found a new, empty cluster",
+                file.path().display()
+            )
+        }),
+        until: env.now().plus_ns(join_within_ns(settings)),
+    };
+    let work = async {
+        search.check_own_address().await?;
+        let is_new = known.is_none();
+        let (record, answered, is_listed) = match known {
+            Some(record) => (record.clone(), search.confirm(record.cluster).await?, false),
+            None => search.run().await.map(|(record, is_listed)| (record, Vec::new(), is_listed))?,
+        };
+        let Some(address) = search.own_address.take() else {
+            return Err(BuildError::Settings(format!(
+                "listen: found {}, which names no single address of this node; expected `advertise`, or its address in the list of `join`",
+                settings.listen
+            )));
+        };
+        if is_new {
+            *crate::server::tasks::lock(&responder.answer) = Found { cluster: Some(record.cluster), node: record.me.node };
+            record.write(env).await?;
+        }
+        Ok(Prepared { record, address, answered, is_listed })
+    };
+    responder.during(env, listener, work).await
+}
+
+fn join_within_ns(settings: &Settings) -> u64 {
+    nanos(settings.join_within.unwrap_or(if settings.role == Role::Added { Duration::MAX } else { JOIN_WITHIN }))
+}
+
+async fn start<M: Replicated, E: Env>(
+    env: E,
+    boot: BootNumber,
+    settings: Settings,
+    file: Option<PeersFile>,
+    machine: M::Inner,
+    tap: Option<Box<dyn Tap<M::Inner>>>,
+) -> Result<Raft<M, E>, BuildError> {
+    let mut content = record::open(&env).await?;
+    let known = settings.record_of(&env, &mut content).await?;
+    let mut listener = listen_at(&env, &settings.listen).await?;
+    let Prepared { record, address, answered, is_listed } = prepare(&env, &settings, &mut listener, known, file.as_ref()).await?;
+    if content.is_adopted {
+        record.write(&env).await?;
+        record::note_joined(&env).await?;
+    }
+
+    let (raft, limits) = settings.for_engine(&record, !content.was_used);
+    let (id, hub, silence) =
+        (record.me.node, Arc::new(Hub::default()), Duration::from_nanos(raft.timing.election_timeout_max_ns));
+    let profile = Profile {
+        name: settings.name.clone(),
+        machine: Some(record.machine.clone()),
+        address: Some(address.clone()),
+        can_read: Some(M::can_read),
+        has_slow_queries: !machine.is_quick(),
+    };
+    let config = ServerConfig {
+        node: NodeConfig { raft, machine },
+        boot,
+        listen: settings.listen.clone(),
+        peers: record.peers.clone(),
+        limits,
+    };
+    let server = Server::boot(env.clone(), config, listener, profile, Box::new(Feeder::new(Arc::clone(&hub), id, tap)));
+    let shared = Arc::downgrade(&server.shared);
+    let options = Options { codec: limits.codec, ..Options::new(record.cluster, id, address.as_str()) };
+    let inner = Arc::new(Inner {
+        client: own_client(env.clone(), options, Weak::clone(&shared)),
+        last: Mutex::new((server.status(), server.stats())),
+        server: Mutex::new(Some(server)),
+        stopping: tokio::sync::Mutex::default(),
+        has_joined: AtomicBool::new(content.has_joined || content.is_adopted),
+        env: env.clone(),
+        #[cfg(feature = "metrics")]
+        apply_seconds: metrics::histogram!("squall_apply_seconds", "node" => id.to_string()),
+        shared,
+        hub,
+        id,
+        address,
+    });
+    if !inner.has_joined() {
+        record.peers.iter().for_each(|(node, address)| inner.client.know(*node, address));
+    }
+    let edited = file.iter().flat_map(|file| file.addresses().clone()).filter(|_| content.was_used);
+    edited.chain(answered).for_each(|(node, address)| inner.hear_address(node, &address));
+    let Settings { snapshot_interval, stops_when_removed, role, .. } = settings;
+    let upkeep = Upkeep { list: settings.list.clone(), file, snapshot_interval, stops_when_removed };
+    let owner = Owner { upkeep: env.spawn(upkeep.run(Arc::clone(&inner))), inner: Arc::clone(&inner) };
+    let raft = Raft { client: inner.client.clone(), inner, _owner: Arc::new(Mutex::new(owner)) };
+
+    // This waits until the disk is read, and decodes the state.
+    match raft.within(Duration::MAX).read_with(Consistency::Local, |_| ()).await {
+        Err(Failure::Halted(halted)) => return Err(BuildError::Halted(halted)),
+        Err(Failure::Removed) => return Err(BuildError::Removed),
+        _ => raft.client.follow(&raft.status()),
+    }
+    if !raft.inner.has_joined() {
+        let voters = if is_listed { settings.list.len() / 2 + 1 } else { 0 };
+        raft.join(Join { role, voters, within_ns: join_within_ns(&settings), silence }).await?;
+        record::note_joined(&env).await?;
+        raft.inner.has_joined.store(true, Ordering::Release);
+    }
+    tracing::info!(target: "squall", node = id.0, "serves cluster {} at {}", record.cluster, raft.address());
+    Ok(raft)
+}
+
+/// A client that reaches its own member by a call. It must not keep the state machine from being dropped at a shutdown.
+fn own_client<S: StateMachine + Send + 'static, E: Env>(
+    env: E,
+    options: Options,
+    shared: Weak<SharedNode<S, E>>,
+) -> ClusterClient<E> {
+    let call = move |request| {
+        let shared = shared.upgrade()?;
+        Some(Box::pin(async move { shared.call(request).await }) as _)
+    };
+    ClusterClient::within_member(env, options, Box::new(call))
+}

@@ -1,0 +1,105 @@
+//! Requests that the driver answers without the node's log: the status, pieces of a snapshot for a backup, and the refusal of
+//! commands that the state machine cannot read.
+//!
+//! Not here: the node's part of a status (`node/status.rs`).
+
+use std::sync::Arc;
+
+use super::answers::{Answer, ReplyTo};
+use super::breaker::State;
+use super::env::Env;
+use super::shared_node::SharedNode;
+use super::tasks::lock;
+use super::waiting::Asked;
+use crate::applier::StateMachine;
+use crate::core::Core;
+use crate::membership::is_address;
+use crate::node::request::{Refused, Reply, Request};
+use crate::process::{DiskOp, DiskReply};
+use crate::status::{Breaker, Status};
+use crate::store::snapshot::file_name;
+use crate::types::{LogId, NodeId, SessionId};
+
+/// The length of a piece of a backup.
+const PIECE_BYTES: u64 = 512 << 10;
+
+/// The session of a barrier. No session has this id, so its command passes through the log and has no effect.
+pub(super) const NO_SESSION: SessionId = SessionId(0);
+
+/// The facts that a [handle](super::handle) adds to the settings of its server.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Profile {
+    pub name: Option<String>,
+    pub machine: Option<String>,
+    /// The address at which the others reach this member. Its handshakes tell it.
+    pub address: Option<String>,
+    /// Returns whether the state machine can read a command.
+    pub can_read: Option<fn(&[u8]) -> bool>,
+    /// True if queries of clients run beside the node, as commands do.
+    pub has_slow_queries: bool,
+}
+
+impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
+    /// Answers a request that does not go to the node. Returns any other one.
+    pub(super) fn answer_beside(&self, request: Request, reply_to: ReplyTo) -> Option<Asked> {
+        let reply = match request {
+            Request::Status => Reply::Status(Box::new(self.status())),
+            Request::ReadSnapshot { last, offset } => {
+                self.read_snapshot(last, offset, reply_to);
+                return None;
+            }
+            Request::Command { session, ref command, .. }
+                if session != NO_SESSION && self.profile.can_read.is_some_and(|can_read| !can_read(command)) =>
+            {
+                // The leader may run a newer version, so only its word is final.
+                let leader = self.look(|node| node.core().and_then(Core::leader));
+                Reply::Refused(if leader == Some(self.me) { Refused::Unreadable } else { Refused::NotLeader { leader } })
+            }
+            other => return Some((other, reply_to)),
+        };
+        reply_to.send(Answer::Reply(reply, None));
+        None
+    }
+
+    pub(super) fn status(&self) -> Status {
+        let (state, heard) = (self.state(), lock(&self.heard_addresses).clone());
+        let mut status = state.node.status(self.env.now());
+        (status.name, status.machine) = (self.profile.name.clone(), self.profile.machine.clone());
+        if let Some(reason) = state.halted {
+            (status.halted, status.role, status.leader) = (Some(self.describe(&state, reason).to_string()), None, None);
+        }
+        for member in &mut status.members {
+            let latest = if member.id == self.me { self.profile.address.as_ref() } else { heard.get(&member.id) };
+            member.address = latest.cloned().or(member.address.take()).or_else(|| self.peers.get(&member.id).cloned());
+            member.breaker = state.lanes.get(&member.id).map(|lanes| match lanes.breaker_state() {
+                State::Closed { .. } => Breaker::Closed,
+                State::Open { .. } => Breaker::Open,
+                State::HalfOpen => Breaker::HalfOpen,
+            });
+        }
+        status
+    }
+
+    /// Notes an address of a member that the log may not know: the member has told it, or an operator has.
+    pub(super) fn hear_address(&self, member: NodeId, address: &str) {
+        if is_address(address) && lock(&self.heard_addresses).insert(member, address.to_owned()).as_deref() != Some(address) {
+            self.members_changed.notify_one();
+        }
+    }
+
+    /// Reads one piece at a time, so that backups cannot keep the disk from the node's own snapshots.
+    fn read_snapshot(&self, last: LogId, offset: u64, reply_to: ReplyTo) {
+        let (Ok(turn), Some(this)) = (Arc::clone(&self.backups).try_acquire_owned(), self.this.upgrade()) else {
+            return reply_to.send(Answer::Reply(Reply::Refused(Refused::Busy), None));
+        };
+        self.env.spawn(async move {
+            let env = this.env.disk_beside().unwrap_or_else(|| this.env.clone());
+            let reply = match env.disk(DiskOp::Read { file: file_name(last), offset, len: PIECE_BYTES }).await {
+                Ok(DiskReply::Bytes(bytes)) => Reply::SnapshotBytes(bytes),
+                _ => Reply::Refused(Refused::NoSnapshot),
+            };
+            drop(turn);
+            reply_to.tell(reply, &this.room, &this.counters);
+        });
+    }
+}
