@@ -1,6 +1,7 @@
 //! The command line of `squallctl`.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::{Args, Parser, Subcommand};
 
@@ -28,9 +29,9 @@ pub(super) struct Cluster {
     /// The address of any member, or several with commas between them.
     #[arg(long, global = true, value_name = "HOST:PORT")]
     pub at: Vec<String>,
-    /// The time limit, in seconds.
-    #[arg(long, global = true, value_name = "SECONDS", default_value_t = 30, value_parser = clap::value_parser!(u64).range(1..))]
-    pub timeout: u64,
+    /// The time limit, such as 500ms, 30s or 5m.
+    #[arg(long, global = true, value_name = "T", default_value = "30s", value_parser = time)]
+    pub timeout: Duration,
     /// For TLS: the certificates of the cluster's authority, in PEM.
     #[arg(long, global = true, value_name = "FILE", requires_all = ["certificate", "key"])]
     pub authority: Option<PathBuf>,
@@ -103,4 +104,25 @@ pub(super) enum Online {
         /// The file.
         file: PathBuf,
     },
+}
+
+/// A time above zero. A number without a unit stands for seconds.
+fn time(text: &str) -> Result<Duration, String> {
+    let (number, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
+    let units_ms = [("ms", 1), ("", 1_000), ("s", 1_000), ("m", 60_000), ("h", 3_600_000)];
+    let unit_ms = units_ms.into_iter().find(|(name, _)| *name == unit).map(|(_, ms)| ms);
+    let ms = number.parse::<u32>().ok().filter(|number| *number > 0).zip(unit_ms).map(|(number, ms)| u64::from(number) * ms);
+    ms.map(Duration::from_millis).ok_or_else(|| format!("found {text:?}, expected a time such as 500ms, 30s or 5m"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_has_a_unit_or_is_in_seconds() {
+        let ms = |text| time(text).ok().map(|time| time.as_millis());
+        assert_eq!(["500ms", "2s", "2", "5m", "1h"].map(ms), [500, 2_000, 2_000, 300_000, 3_600_000].map(Some));
+        assert_eq!(["", "0", "s", "-1", "1.5s", "2 s", "99999999999h"].map(ms), [None; 7]);
+    }
 }

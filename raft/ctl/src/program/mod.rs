@@ -107,7 +107,7 @@ fn run(cluster: &Cluster, command: &Online) -> Result<Report, Stop> {
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(Refused::from)?;
     let report = runtime.block_on(async {
-        let client = ClusterClient::connect(env, &cluster.at).await?.within(Duration::from_secs(cluster.timeout));
+        let client = ClusterClient::connect(env, &cluster.at).await?.within(cluster.timeout);
         carry_out(&client, command).await
     });
     // The lookup of a name may still wait.
