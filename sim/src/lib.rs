@@ -32,9 +32,14 @@ pub mod page;
 #[cfg(feature = "cli")]
 pub mod cli;
 
+#[cfg(feature = "harness")]
+mod harness;
+
 mod deprecated;
 
 pub use campaign::single::{How, Judged, judge};
+#[cfg(feature = "harness")]
+pub use harness::{Draw, Storm, subject_main};
 pub use plan::Plan;
 pub use run::clients::subject::{Ask, Subject};
 pub use scenario::Scenario;

@@ -93,6 +93,8 @@ pub const EDGES: &[Edge] = &[
     ("sim/src/scenario/error.rs", &[Ban::Outside], "reads a scenario's file, or says what is wrong with it"),
     ("sim/src/scenario/load.rs", &[Ban::Outside], "scenarios are files, read before anything runs"),
     ("sim/src/seeds/", &[Ban::Outside], "records are files, written after a run and read before one"),
+    ("sim/src/harness/mod.rs", &[Ban::Outside], "the arguments and the exit code of a user's test target"),
+    ("sim/src/harness/trials.rs", &[Ban::Outside], "the seeds of a user's tests, read before anything runs"),
     ("sim/src/main.rs", &[Ban::Outside], "the exit code"),
     (
         "sim/src/cli/",

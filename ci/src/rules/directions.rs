@@ -15,7 +15,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     // Likewise. Its tests name itself, to turn the program on.
     ("raft/ctl", &["squall-raft", "squall-checkers", "squall-ctl"]),
     ("raft", &[]),
-    ("sim", &["squall-raft", "squall-ctl", "squall-checkers"]),
+    // Its tests name itself, to turn the harness on.
+    ("sim", &["squall-raft", "squall-ctl", "squall-checkers", "squall-sim"]),
     // This entry comes before `ci`, which contains its folder. It measures the product.
     ("ci/peers", &["squall-raft", "squall-sim"]),
     // Likewise. It measures the handle beside etcd.

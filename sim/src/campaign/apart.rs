@@ -17,7 +17,7 @@ const PARTS: u32 = 120;
 
 /// The result of work on its own thread.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Ended<T> {
+pub(crate) enum Ended<T> {
     /// The work is done.
     Done(T),
     /// The thread ended without a result.
@@ -37,6 +37,24 @@ pub(super) fn apart<T: Send + 'static>(limit: Duration, work: impl FnOnce() -> T
         Ok(result) => Ended::Done(result),
         Err(RecvTimeoutError::Disconnected) => Ended::Vanished,
         Err(RecvTimeoutError::Timeout) => Ended::Left,
+    }
+}
+
+/// As [`apart`], but it asks after each period whether the work hangs.
+#[cfg(feature = "harness")]
+pub(crate) fn until<T: Send + 'static>(
+    period: Duration,
+    mut hangs: impl FnMut() -> bool,
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Ended<T> {
+    let result = stream(1, move |done| drop(done.send(work())));
+    loop {
+        match receive(&result, period) {
+            Ok(result) => return Ended::Done(result),
+            Err(RecvTimeoutError::Disconnected) => return Ended::Vanished,
+            Err(RecvTimeoutError::Timeout) if hangs() => return Ended::Left,
+            Err(RecvTimeoutError::Timeout) => {}
+        }
     }
 }
 

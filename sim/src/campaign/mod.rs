@@ -3,7 +3,7 @@
 //! The result of a seed depends neither on the number of workers nor on other runs. Not here: one run ([`crate::run`]);
 //! records of failures ([`crate::seeds`]).
 
-mod apart;
+pub(crate) mod apart;
 pub mod cause;
 pub mod crashpoints;
 pub mod determinism;
@@ -16,6 +16,7 @@ pub mod panics;
 pub mod shard;
 pub mod single;
 pub mod sweep;
+pub(crate) mod system;
 pub mod tally;
 pub mod turns;
 pub mod verdict;

@@ -33,6 +33,13 @@ pub fn keep_quiet() {
     }));
 }
 
+/// Unwinds with this message as it stands, without the place of the call.
+#[cfg(feature = "harness")]
+pub(crate) fn raise(text: String) -> ! {
+    LAST.lock().unwrap_or_else(PoisonError::into_inner).push((this_thread(), text.clone()));
+    panic::resume_unwind(Box::new(text))
+}
+
 /// Takes the message of the last panic on this thread.
 #[must_use]
 pub fn take() -> String {

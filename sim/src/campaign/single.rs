@@ -4,7 +4,7 @@
 //! two differ, the difference is the failure. This module also maps an arena's name to its type (`attempt`). Not here:
 //! many seeds ([`super::sweep`]).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
@@ -74,6 +74,12 @@ pub struct Judged {
 }
 
 impl Judged {
+    /// A verdict without evidence.
+    fn new(plan: Arc<Plan>, how: How, outcome: Option<Outcome>, failure: Option<Failure>) -> Self {
+        let (tape, last_events) = (Vec::new(), Vec::new());
+        Self { plan, arena: how.arena, outcome, failure, tape, tape_dropped: 0, last_events, cpu_ns_apart: 0 }
+    }
+
     /// The verdict in one word.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
@@ -93,12 +99,22 @@ impl Judged {
 }
 
 /// Faults of a plan that began, by their places in it, and whether they took effect.
-pub(super) type Tried = BTreeMap<u32, bool>;
+pub(crate) type Tried = BTreeMap<u32, bool>;
 
 /// A judged run, and the faults that were tried in it. After a panic there are none.
-pub(super) struct Ran {
+pub(crate) struct Ran {
     pub judged: Judged,
     pub tried: Tried,
+    /// The marks of a user's system that it has reached.
+    pub own_marks: BTreeSet<String>,
+}
+
+impl Ran {
+    /// A run that has not ended.
+    pub fn left(plan: Arc<Plan>, how: How, violation: &Violation) -> Self {
+        let failure = verdict::against(&plan.expect, Did::Violated(violation));
+        Self { judged: Judged::new(plan, how, None, failure), tried: Tried::new(), own_marks: BTreeSet::new() }
+    }
 }
 
 /// Builds a run of a plan in a [`World`].
@@ -143,7 +159,7 @@ pub fn judge<S: Subject>(plan: Arc<Plan>, subject: &S, how: How) -> Result<Judge
 }
 
 /// As [`judge`]. Calls `failed` for a failure, before the second run begins that writes the evidence.
-pub(super) fn judge_telling<S: Subject>(
+pub(crate) fn judge_telling<S: Subject>(
     plan: Arc<Plan>,
     subject: &S,
     how: How,
@@ -153,25 +169,14 @@ pub(super) fn judge_telling<S: Subject>(
     let Moments { mut wrong_at_ns, mut excluded } = moments;
     let violation = came_to.violation();
     let did = match &violation {
+        // Another run would not end either.
+        Some(violation) if matches!(came_to, CameTo::Nothing) => return Ok(Ran::left(plan, how, violation)),
         Some(violation) => Did::Violated(violation),
         None if came_to.is_unavailable() => Did::Unavailable,
         None => Did::Nothing,
     };
     let failure = verdict::against(&plan.expect, did);
-    let goes_on = matches!(came_to, CameTo::Nothing);
-    let mut judged = Judged {
-        plan,
-        arena: how.arena,
-        outcome: came_to.outcome(),
-        failure,
-        tape: Vec::new(),
-        tape_dropped: 0,
-        last_events: Vec::new(),
-        cpu_ns_apart,
-    };
-    if goes_on {
-        return Ok(Ran { judged, tried }); // Another run would not end either.
-    }
+    let mut judged = Judged { cpu_ns_apart, ..Judged::new(plan, how, came_to.outcome(), failure) };
     if let (None, Some(outcome)) = (&judged.failure, &judged.outcome) {
         excluded.retain(|(_, mark)| outcome.marks.contains_key(mark));
         if let Some((at_ns, first)) = excluded.into_iter().min() {
@@ -185,7 +190,7 @@ pub(super) fn judge_telling<S: Subject>(
     } else if how.twice {
         again(&mut judged, subject, how)?;
     }
-    Ok(Ran { judged, tried })
+    Ok(Ran { judged, tried, own_marks: BTreeSet::new() })
 }
 
 /// Runs a plan for an observer and returns the observer. `None` if the run never ended. Nothing is judged.
@@ -324,8 +329,9 @@ where
             run.step(&mut observer);
         }
         let excluded = plan.never.iter().map(|mark| (run.excluded_at_ns(*mark), *mark)).collect();
-        let (tried, moments) = (run.tried().clone(), Moments { wrong_at_ns: run.wrong_at_ns(), excluded });
-        Ok::<_, SettingsError>((run.finish(&mut observer), tried, moments))
+        let tried = run.tried().clone();
+        let (outcome, wrong_at_ns) = run.finish_with_time(&mut observer);
+        Ok::<_, SettingsError>((outcome, tried, Moments { wrong_at_ns, excluded }))
     }));
     let (came_to, tried, moments) = match caught {
         Ok(ended) => ended.map(|(outcome, tried, moments)| (CameTo::Outcome(Box::new(outcome)), tried, moments))?,

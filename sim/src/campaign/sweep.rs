@@ -3,7 +3,7 @@
 //! A run that passed leaves only its numbers. The sums do not depend on the order in which runs end, and failures are
 //! sorted by job. Read next: [`super::tally`], the sums.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -11,11 +11,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 use rustix::time::ClockId;
 
 use super::panics;
-use super::single::{How, Judged, Ran, judge_telling};
+use super::single::{How, Judged, Ran};
+use super::system::System;
 pub use super::tally::{RUNS_FOR_MARKS, Tally, UNAVAILABLE_ONE_IN, Untried};
 use super::verdict::{Failure, Verdict};
 use crate::arena::ArenaKind;
-use crate::plan::Plan;
 use crate::plan::draw::stems;
 use crate::run::settings::SettingsError;
 use crate::run::subject::{KvSubject, Subject};
@@ -170,11 +170,11 @@ impl Sweep<'_> {
     }
 
     /// As [`Self::run_into`], with an arena for each job.
-    pub(crate) fn run_in_arenas<S: Subject + Sync>(
+    pub(crate) fn run_in_arenas(
         &self,
         arena_of: &(dyn Fn(&Job) -> ArenaKind + Sync),
         sums: &Sums,
-        subject: &S,
+        system: &dyn System,
         listener: &dyn Listener,
     ) -> Result<(), (String, SettingsError)> {
         let (next, before) = (AtomicUsize::new(0), lock(&sums.0).ask(self.jobs.len()));
@@ -182,7 +182,7 @@ impl Sweep<'_> {
         let work = || {
             while let Some((i, job)) = self.take(&next) {
                 // A panic leaves only data of this job half changed.
-                match catch_unwind(AssertUnwindSafe(|| self.run_job(subject, job, arena_of(job), listener))) {
+                match catch_unwind(AssertUnwindSafe(|| self.run_job(system, job, arena_of(job), listener))) {
                     Ok(Ok((ran, cpu_ns))) => lock(&sums.0).add(before + i, job, ran, cpu_ns),
                     Ok(Err(error)) => {
                         lock(&refused).get_or_insert((self.scenarios[job.scenario].name.clone(), error));
@@ -211,6 +211,22 @@ impl Sweep<'_> {
         subject: &S,
         listener: &dyn Listener,
     ) -> Result<(), (String, SettingsError)> {
+        self.search(sums, subject, listener)
+    }
+
+    /// Runs all jobs, and then searches for missing marks.
+    #[cfg(feature = "cli")]
+    pub(crate) fn run_and_search(
+        &self,
+        sums: &Sums,
+        system: &dyn System,
+        listener: &dyn Listener,
+    ) -> Result<(), (String, SettingsError)> {
+        self.run_in_arenas(&|_| self.how.arena, sums, system, listener)?;
+        self.search(sums, system, listener)
+    }
+
+    fn search(&self, sums: &Sums, system: &dyn System, listener: &dyn Listener) -> Result<(), (String, SettingsError)> {
         for search in 0..SEARCHES_MAX {
             let vacuous = lock(&sums.0).vacuous(self);
             let first = |scenario| {
@@ -225,7 +241,7 @@ impl Sweep<'_> {
                 break;
             }
             listener.more(jobs.len());
-            Sweep { jobs: &jobs, ..*self }.run_into(sums, subject, listener)?;
+            Sweep { jobs: &jobs, ..*self }.run_in_arenas(&|_| self.how.arena, sums, system, listener)?;
         }
         Ok(())
     }
@@ -239,9 +255,9 @@ impl Sweep<'_> {
     }
 
     /// Runs a job. Returns the result and its CPU time.
-    fn run_job<S: Subject>(
+    fn run_job(
         &self,
-        subject: &S,
+        system: &dyn System,
         job: &Job,
         arena: ArenaKind,
         listener: &dyn Listener,
@@ -249,9 +265,9 @@ impl Sweep<'_> {
         let began = cpu_ns();
         listener.began(job);
         let named = &self.scenarios[job.scenario];
-        let plan = Arc::new(Plan::draw(&named.name, &named.scenario, job.seed));
+        let plan = Arc::new(system.plan(named, job.seed));
         let how = How { arena, twice: job.twice, ..self.how };
-        let ran = judge_telling(plan, subject, how, &|judged| listener.failed(job, judged))?;
+        let ran = system.judge(plan, how, &|judged| listener.failed(job, judged))?;
         let cpu_ns = cpu_ns().saturating_sub(began) + ran.judged.cpu_ns_apart;
         listener.ended(job, &ran.judged);
         Ok((ran, cpu_ns))
@@ -267,6 +283,8 @@ struct Parts {
     /// The names of the faults, by scenario.
     stems: Vec<Vec<String>>,
     tallies: Vec<Tally>,
+    /// The marks of a user's system that were reached, each behind its scenario.
+    own_marks: BTreeSet<(usize, String)>,
     keeps_failures: bool,
     /// Failures by job.
     failed: BTreeMap<usize, Failed>,
@@ -301,13 +319,23 @@ impl Sums {
         lock(&self.0).tallies.iter().all(|tally| tally.attempts.iter().all(|attempts| attempts.took_effect > 0))
     }
 
+    /// For each scenario, the listed marks of a user's system that enough runs have missed.
+    #[cfg(feature = "cli")]
+    pub(crate) fn missed_own_marks(&self, scenarios: &[Named]) -> Vec<Vec<String>> {
+        let parts = lock(&self.0);
+        scenarios.iter().enumerate().map(|(at, named)| parts.missed_own_marks(at, named)).collect()
+    }
+
     /// Takes the sums so far. Runs of this sweep that end later are not counted.
     #[must_use]
     pub fn take(&self, sweep: &Sweep<'_>) -> Report {
         let parts = std::mem::take(&mut *lock(&self.0));
-        let mut tallies = parts.tallies;
-        for (named, tally) in sweep.scenarios.iter().zip(&mut tallies) {
+        let mut tallies = parts.tallies.clone();
+        for (at, (named, tally)) in sweep.scenarios.iter().zip(&mut tallies).enumerate() {
             tally.close(&named.scenario, sweep.how.arena);
+            if !parts.missed_own_marks(at, named).is_empty() {
+                tally.verdict = tally.verdict.map(|verdict| verdict.min(Verdict::Vacuous));
+            }
         }
         Report {
             arena: sweep.how.arena,
@@ -328,19 +356,26 @@ impl Parts {
 
     /// The scenarios that miss a mark, or too often a core, after enough runs.
     fn vacuous(&self, sweep: &Sweep<'_>) -> Vec<usize> {
-        let misses = |(named, tally): (&Named, &Tally)| {
+        let misses = |at: usize, (named, tally): (&Named, &Tally)| {
             let mut tally = tally.clone();
             tally.close(&named.scenario, sweep.how.arena);
-            tally.proves_little(&named.scenario)
+            tally.proves_little(&named.scenario) || !self.missed_own_marks(at, named).is_empty()
         };
         let tallies = sweep.scenarios.iter().zip(&self.tallies).enumerate();
-        tallies.filter_map(|(scenario, tally)| misses(tally).then_some(scenario)).collect()
+        tallies.filter_map(|(scenario, tally)| misses(scenario, tally).then_some(scenario)).collect()
     }
 
-    fn add(&mut self, i: usize, job: &Job, Ran { judged, tried }: Ran, cpu_ns: u64) {
+    fn missed_own_marks(&self, at: usize, named: &Named) -> Vec<String> {
+        let has_enough_runs = self.tallies.get(at).is_some_and(|tally| tally.runs >= RUNS_FOR_MARKS);
+        let listed = named.scenario.disk.choices.own.marks.iter().cloned();
+        listed.filter(|mark| has_enough_runs && !self.own_marks.contains(&(at, mark.clone()))).collect()
+    }
+
+    fn add(&mut self, i: usize, job: &Job, Ran { judged, tried, own_marks }: Ran, cpu_ns: u64) {
         // The sums were taken already.
         let Some(tally) = self.tallies.get_mut(job.scenario) else { return };
         self.ended += 1;
+        self.own_marks.extend(own_marks.into_iter().map(|mark| (job.scenario, mark)));
         tally.add(&judged, cpu_ns);
         tally.add_faults(&self.stems[job.scenario], &judged, &tried);
         if let Some(failure) = judged.failure.clone().filter(|_| self.keeps_failures) {

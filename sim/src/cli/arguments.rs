@@ -10,9 +10,22 @@ use super::trace::Filter;
 use crate::arena::ArenaKind;
 use crate::campaign::crashpoints::Point;
 
+const AFTER_HELP: &str = "\
+Example:
+  squall run leader-crash --seeds 100
+  squall replay leader-crash --seed 7 --from 2s --until 3s
+
+Exit codes:
+  0    all runs ended as expected       13   two runs of one seed differ
+  2    wrong usage, or a bad file       14   a checker gave up
+  10   a safety property is violated    15   a scenario missed a mark, so it proves little
+  11   an outage, or no recovery        16   a run is stuck
+  12   the system under test panicked   17   a log is damaged
+  70   squall itself failed             130  interrupted";
+
 /// Runs consensus clusters under simulated faults. One seed decides everything.
 #[derive(Debug, Parser)]
-#[command(name = "squall", version, arg_required_else_help = true)]
+#[command(name = "squall", version, arg_required_else_help = true, after_help = AFTER_HELP)]
 pub(super) struct Cli {
     #[command(subcommand)]
     pub command: Command,
@@ -65,7 +78,7 @@ pub(super) enum Command {
 
 #[derive(Debug, Args)]
 pub(super) struct Run {
-    /// Bundled names, files or folders; all bundled scenarios if none is given.
+    /// Bundled names, files or folders; all scenarios if none is given.
     pub scenarios: Vec<String>,
     /// The number of seeds of each scenario. The first one is drawn.
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
@@ -98,6 +111,9 @@ pub(super) struct Run {
     /// The arena in which scenarios run.
     #[arg(long, default_value = "world", value_parser = arenas())]
     pub arena: ArenaKind,
+    /// Print a row for each scenario, with its marks and notes. Without this, more than 10 scenarios are summed up by folder.
+    #[arg(long)]
+    pub verbose: bool,
     /// One line of JSON on standard output.
     #[arg(long)]
     pub json: bool,

@@ -11,6 +11,7 @@ use super::failures::{Failures, Recorded};
 use super::histories::Histories;
 use super::interrupt::{self, Ended};
 use super::output::{self, PanicJson, RunJson, Stopped};
+use super::program::program;
 use super::progress::Progress;
 use super::run::wall;
 use super::witness::Witness;
@@ -20,7 +21,6 @@ use crate::campaign::single::{How, Judged};
 use crate::campaign::sweep::{Job, Listener, Named, Report, Sums, Sweep, Tally};
 use crate::campaign::verdict::Verdict;
 use crate::run::Options;
-use crate::run::subject::KvSubject;
 
 /// The scenarios of a campaign.
 pub(super) struct Scenarios {
@@ -88,9 +88,7 @@ impl Campaign {
             },
             move || {
                 eprint!("{greeting}");
-                let (sweep, sums) = (workers.sweep(), &workers.sums);
-                sweep.run_into(sums, &KvSubject, &*workers)?;
-                sweep.search_marks(sums, &KvSubject, &*workers)
+                workers.sweep().run_and_search(&workers.sums, program().system(), &*workers)
             },
         );
         self.progress.bar.finish_and_clear();
@@ -100,6 +98,7 @@ impl Campaign {
             Ended::Enough => Some(Stopped::TimeLimit),
             Ended::Done(_) => None,
         };
+        let missed = self.sums.missed_own_marks(&self.scenarios.named);
         let mut report = self.sums.take(&self.sweep());
         if arguments.strict {
             report.tallies.iter_mut().for_each(Tally::be_strict);
@@ -113,7 +112,8 @@ impl Campaign {
         (json.runs, json.failed) = (json.runs + late, json.failed + late);
         (json.wall_ns, json.base_seed, json.stopped) = (wall() - began_ns, base_seed, stopped);
         json.panics = report.panicked.iter().map(|(job, said)| self.panic(job, said)).collect();
-        eprint!("{}", summary::whole(&self.scenarios.named, &report));
+        eprint!("{}", summary::whole(&self.scenarios.named, &report, arguments.verbose));
+        eprint!("{}", summary::vacuous(&self.scenarios.named, &report, &missed));
         eprintln!("{}", summary::speed(json.virtual_ns, json.cpu_ns, json.wall_ns));
         if arguments.json {
             // Serialization fails only for maps with keys that JSON does not allow, and there are none.
@@ -128,7 +128,7 @@ impl Campaign {
     fn end(&self, json: &RunJson, report: &Report, refused: Option<String>) -> u8 {
         eprint!("{}", self.failures.describe());
         for PanicJson { name, seed, message, replay } in &json.panics {
-            eprintln!("\n{name} seed {seed}: squall panicked, which is a bug of squall itself: {message}\n  again: {replay}");
+            eprintln!("\n{name} seed {seed}: {}\n  again: {replay}", program().blame(message));
         }
         if let Some(stopped) = json.stopped {
             eprintln!("\n{}: {} of {} runs ended", stopped.describe(), json.runs, self.runs());

@@ -8,13 +8,13 @@ use squall_checkers::violation::Violation;
 use super::arguments::Crashpoints;
 use super::interrupt::{self, Ended};
 use super::output::Stopped;
+use super::program::program;
 use super::progress::Progress;
 use super::{INTERRUPTED, Refused, output, run, shell};
-use crate::campaign::crashpoints::{Part, Point, Walk, walk};
+use crate::campaign::crashpoints::{Part, Point, Walk};
 use crate::campaign::single::How;
 use crate::campaign::verdict::Verdict;
 use crate::plan::Plan;
-use crate::run::subject::KvSubject;
 use crate::run::text::Seconds;
 
 /// The most failures of a walk. The walk ends after them, and all of them are shown in full.
@@ -47,7 +47,7 @@ struct CrashFailureJson {
 pub(super) fn crashpoints(arguments: &Crashpoints) -> Result<u8, Refused> {
     let named = run::load_one(&arguments.scenario)?;
     let seed = arguments.seed.unwrap_or_else(run::drawn_and_said);
-    let plan = Arc::new(Plan::draw(&named.name, &named.scenario, seed));
+    let plan = Arc::new(program().system.plan(&named, seed));
     let part = Part { only: arguments.only, every: arguments.every, failures_max: FAILURES_MAX };
     let how = How {
         #[cfg(feature = "mutants")]
@@ -80,7 +80,7 @@ fn walk_until(plan: &Arc<Plan>, how: How, part: Part) -> Result<(Walk, Option<St
     let span_ns = plan.safety.0.max(1);
     let (plan, shown, kept) = (Arc::clone(plan), Arc::clone(&progress), Arc::clone(&so_far));
     let work = move || {
-        walk(&plan, &KvSubject, how, part, |at_ns, walk| {
+        program().inspector.walk(&plan, how, part, &mut |at_ns, walk| {
             let mut known = kept.lock().unwrap_or_else(PoisonError::into_inner);
             for (point, violation) in &walk.failures[known.failures.len()..] {
                 shown.say(&format!("{point}: {} is violated", violation.property.name()));

@@ -3,15 +3,13 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::trace::Tracer;
+use super::program::program;
 use super::{Refused, run, shown};
-use crate::campaign::single::{How, watch};
+use crate::campaign::single::How;
 use crate::plan::Plan;
 use crate::run::record::causes::BECAUSE_OF;
-use crate::run::subject::KvSubject;
 use crate::scenario::ScenarioError;
 use crate::scenario::error::read_file;
-use crate::seeds::record::Record;
 use crate::seeds::replay::how_of;
 
 /// The number of common lines that are shown before the difference.
@@ -49,7 +47,7 @@ fn lines(what: &str) -> Result<Vec<String>, Refused> {
     let path = Path::new(what);
     if path.is_file() {
         if path.extension().is_some_and(|extension| extension == "ron") {
-            let record = Record::read(path)?;
+            let record = program().record(path)?;
             return trace(record.plan.clone(), how_of(&record));
         }
         return Ok(read_file(path)?.lines().map(str::to_owned).collect());
@@ -59,13 +57,11 @@ fn lines(what: &str) -> Result<Vec<String>, Refused> {
     };
     let seed: u64 = seed.parse().map_err(|_| ScenarioError::of_file(what, format!("seed {seed:?}"), "a number"))?;
     let named = run::load_one(name)?;
-    trace(Plan::draw(&named.name, &named.scenario, seed), How::default())
+    trace(program().system.plan(&named, seed), How::default())
 }
 
 /// The trace of a run.
 pub(super) fn trace(plan: Plan, how: How) -> Result<Vec<String>, Refused> {
-    let tracer = Tracer::new(&plan, Some(Vec::new()), 0, u64::MAX);
-    let tracer = watch(&Arc::new(plan), &KvSubject, how, tracer)?;
-    let out = tracer.map_or(Ok(None), Tracer::finish)?.unwrap_or_default();
+    let out = program().inspector.text(&Arc::new(plan), how)?.unwrap_or_default();
     Ok(String::from_utf8_lossy(&out).lines().map(str::to_owned).collect())
 }

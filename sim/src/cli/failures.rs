@@ -12,6 +12,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use serde::Serialize;
 
 use super::Refused;
+use super::program::program;
 use super::shell::{command, quoted};
 use crate::campaign::cause::cause;
 use crate::campaign::single::Judged;
@@ -21,7 +22,7 @@ use crate::seeds::folder;
 use crate::seeds::record::Record;
 
 /// The folder for records, if `--out` is not given.
-const OUT: &str = "seeds";
+pub(crate) const OUT: &str = "seeds";
 
 /// The most records of a campaign per scenario and property. Further failures are only named.
 const RECORDS_MAX: usize = 5;
@@ -182,7 +183,7 @@ impl Failures {
         if self.recorded == Recorded::OneOfCause && !is_recorded {
             return None;
         }
-        let written = Record::of(judged, None).filter(|_| is_recorded).map(|record| self.write(&record));
+        let written = Record::of(judged, None).filter(|_| is_recorded).map(|record| write(&record, &self.folder));
         let (file, error) = written.map_or((None, None), |written| written.map_or_else(|e| (None, Some(e)), |f| (Some(f), None)));
         let name = judged.plan.scenario.clone();
         let replay = file.as_ref().map_or_else(|| again.to_owned(), |file| format!("{} replay {}", command(), quoted(file)));
@@ -192,17 +193,9 @@ impl Failures {
             (None, None) => format!("{name} seed {seed}: {property} is violated"),
         };
         let seed_file = file.map(|file| file.display().to_string());
-        parts.keep_first(cause, place, seed_file.as_ref(), || describe(judged, &name, property, &replay));
+        parts.keep_first(cause, place, seed_file.as_ref(), || describe(judged, &replay));
         parts.told.insert(place, FailureJson { name, seed, property, seed_file, replay, record_error: error });
         Some(line)
-    }
-
-    fn write(&self, record: &Record) -> Result<PathBuf, String> {
-        if std::env::var_os("CI").is_some() {
-            // The file may be lost with the machine, so its content is printed, too.
-            eprintln!("\n{}", record.to_ron());
-        }
-        record.write(&self.folder).map_err(|error| format!("{}: {error}", self.folder.display()))
     }
 }
 
@@ -233,8 +226,20 @@ impl FailureParts {
     }
 }
 
-fn describe(judged: &Judged, name: &str, property: &str, replay: &str) -> String {
+/// Writes a record of this program's system into a folder.
+pub(crate) fn write(record: &Record, folder: &Path) -> Result<PathBuf, String> {
+    let system = program().name.as_deref();
+    if std::env::var_os("CI").is_some() {
+        // The file may be lost with the machine, so its content is printed, too.
+        eprintln!("\n{}", record.to_ron_of(system));
+    }
+    record.write_of(system, folder).map_err(|error| format!("{}: {error}", folder.display()))
+}
+
+/// Describes a failure in full. `replay` is the command that repeats it.
+pub(crate) fn describe(judged: &Judged, replay: &str) -> String {
     let Some(failure) = &judged.failure else { return String::new() };
+    let (name, property) = (&judged.plan.scenario, failure.property.name());
     let mut out = format!("{name} seed {}: {property} is violated\n  {}\n", judged.plan.seed, failure.message);
     // Writing into a string cannot fail.
     let _ = writeln!(out, "  drawn: {}", judged.plan.summary());

@@ -14,19 +14,21 @@ mod campaign;
 mod check;
 mod crashpoints;
 mod diff;
-mod failures;
+pub(crate) mod failures;
 mod histories;
 mod hunt;
 mod interrupt;
 mod output;
+pub(crate) mod program;
 mod progress;
 mod replay;
-mod run;
+pub(crate) mod run;
 mod scenario;
-mod summary;
+pub(crate) mod summary;
 mod trace;
 mod witness;
 
+use std::ffi::OsString;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::ExitCode;
 
@@ -38,21 +40,26 @@ use self::arguments::{Cli, Command};
 /// Exit code after a panic of squall itself.
 const PANIC: u8 = 70;
 /// Exit code for wrong usage or bad input.
-const USAGE: u8 = 2;
+pub(crate) const USAGE: u8 = 2;
 /// Exit code after an interruption by a signal.
 const INTERRUPTED: u8 = 130;
 
 /// Runs the command line.
 #[must_use]
 pub fn main() -> ExitCode {
+    main_with(own_command(), std::env::args_os().collect())
+}
+
+/// Runs a command line, whose first word is the program. `command` starts this program again.
+pub(crate) fn main_with(command: &'static str, words: Vec<OsString>) -> ExitCode {
     crate::campaign::panics::keep_quiet();
-    shell::set_command(own_command());
+    shell::set_command(command);
     trace::install_subscriber();
     #[cfg(feature = "mutants")]
     if std::env::var_os("SQUALL_UNORDERED").is_some() {
         crate::run::disorder::plant();
     }
-    let cli = match Cli::try_parse() {
+    let cli = match Cli::try_parse_from(words) {
         Ok(cli) => cli,
         Err(error) => {
             // Help and version arrive here, too. They are no errors, and neither is a broken pipe while they are printed.
@@ -70,7 +77,7 @@ pub fn main() -> ExitCode {
             USAGE
         }
         Err(_) => {
-            eprintln!("squall panicked, which is a bug of squall itself: {}", crate::campaign::panics::take());
+            eprintln!("{}", program::program().blame(&crate::campaign::panics::take()));
             PANIC
         }
     };

@@ -9,13 +9,13 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::arguments::Replay;
+use super::program::program;
 use super::trace::{Filter, Tracer};
 use super::{Refused, USAGE, diff, output, run, terminal};
-use crate::campaign::single::{How, Judged, judge, watch};
+use crate::campaign::single::{How, Judged};
 use crate::campaign::verdict::Verdict;
 use crate::plan::Plan;
-use crate::run::record::state_at::{Glance, StateAt, StepCount};
-use crate::run::subject::KvSubject;
+use crate::run::record::state_at::StateAt;
 use crate::scenario::Mark;
 use crate::scenario::error::read_file;
 use crate::seeds::record::{Record, hex};
@@ -43,10 +43,14 @@ pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
         return Err(Refused(format!("found --arena beside a record of the arena {arena}, expected neither or the same")));
     }
     let is_record = record.is_some();
-    let (replayed, how) = match record {
-        Some(record) => (replay::replay(&record)?, how_of(&record)),
+    let (mut replayed, how) = match record {
+        Some(record) => (replay::replay_on(program().system(), &record)?, how_of(&record)),
         None => seed(arguments)?,
     };
+    // A user's code may hang, so further runs get a time limit.
+    let how = How { apart: program().name.is_some(), ..how };
+    // The fingerprint does not cover a user's sources. Another hash then means that they have changed.
+    replayed.same_hash = replayed.same_hash.filter(|is_same| *is_same || program().name.is_none());
     if let Some(binary) = &arguments.against {
         return against(binary, &arguments.what, is_record, &replayed.judged.plan, how);
     }
@@ -103,23 +107,21 @@ fn record(arguments: &Replay) -> Result<Option<Record>, Refused> {
     let text = read_file(path)?;
     // No scenario has this field. So a record that was cut short is still refused as a record.
     let is_record = text.lines().any(|line| line.trim_start().starts_with("format:"));
-    if is_record { Ok(Some(Record::parse(&arguments.what, &text)?)) } else { Ok(None) }
+    if is_record { Ok(Some(program().parse_record(&arguments.what, &text)?)) } else { Ok(None) }
 }
 
 fn seed(arguments: &Replay) -> Result<(Replayed, How), Refused> {
     let named = run::load_one(&arguments.what)?;
     let seed = arguments.seed.unwrap_or_else(run::drawn_and_said);
     let how = How { arena: arguments.arena.unwrap_or_default(), twice: true, ..How::default() };
-    let plan = Plan::draw(&named.name, &named.scenario, seed);
-    let judged = judge(Arc::new(plan), &KvSubject, how)?;
+    let system = program().system();
+    let judged = system.judge(Arc::new(system.plan(&named, seed)), how, &|_| ())?.judged;
     Ok((Replayed { judged, edited: false, same_hash: None, stale: Vec::new(), bug: None }, how))
 }
 
 /// The state of all nodes at a time. `None` if the run hangs, or fails at its start.
 fn state_at(plan: &Arc<Plan>, how: How, at_ns: u64) -> Result<Option<StateAt>, Refused> {
-    let counted = watch(plan, &KvSubject, how, StepCount::until(at_ns))?;
-    let glance = counted.map_or(Ok(None), |counted| watch(plan, &KvSubject, how, Glance::after(counted)))?;
-    let state = glance.and_then(Glance::seen);
+    let state = program().inspector.state_at(plan, how, at_ns)?;
     if state.is_none() {
         eprintln!("no state is known: the run hangs, or fails at its start");
     }
@@ -144,7 +146,7 @@ fn filter(arguments: &Replay) -> Filter {
 /// Prints the first difference between the trace of this build and that of another one.
 fn against(binary: &Path, what: &str, is_record: bool, plan: &Arc<Plan>, how: How) -> Result<u8, Refused> {
     let mut command = Command::new(binary);
-    command.args(["replay", what, "--trace"]);
+    command.args(program().prefix()).args(["replay", what, "--trace"]);
     if !is_record {
         command.args(["--seed", &plan.seed.to_string(), "--arena", how.arena.name()]);
     }
@@ -179,7 +181,7 @@ fn trace(
     let (from_ns, until_ns) = (arguments.from.unwrap_or(0), arguments.until.unwrap_or(u64::MAX));
     let tracer = Tracer::new(plan, out, from_ns, until_ns).only(filter(arguments)).with_state(state);
     // A panic in the system under test ends the trace early. A run that never ends has no trace. Both were judged already.
-    let tracer = watch(plan, &KvSubject, how, tracer)?;
+    let tracer = program().inspector.trace(plan, how, tracer)?;
     Ok(tracer.map_or(Ok(()), |tracer| tracer.finish().map(drop)))
 }
 

@@ -4,6 +4,7 @@
 
 use super::arguments::Run;
 use super::campaign::{Campaign, Scenarios};
+use super::program::program;
 use super::{Refused, shell};
 use crate::campaign::sweep::{Job, Named};
 use crate::scenario::load::BUNDLED;
@@ -40,12 +41,12 @@ pub(super) fn load(arguments: &[String]) -> Result<Vec<(Named, Source)>, Refused
         }
     }
     if arguments.is_empty() {
-        sources = scenario::bundled();
+        sources = (program().scenarios)()?;
     }
     let mut named = Vec::new();
     for source in sources {
-        match source.scenario() {
-            Ok(scenario) => named.push((Named { name: source.name.clone(), scenario }, source)),
+        match program().system().read(&source) {
+            Ok(scenario) => named.push((scenario, source)),
             Err(error) => errors.push(error.to_string()),
         }
     }
@@ -64,7 +65,7 @@ pub(super) fn load_one(what: &str) -> Result<Named, Refused> {
 
 /// The argument that names exactly this scenario on a command line. It is the name only if the bundled
 /// scenario has the same text.
-pub(super) fn argument(source: &Source) -> String {
+pub(crate) fn argument(source: &Source) -> String {
     let is_bundled = BUNDLED.iter().any(|(name, text)| (*name, *text) == (&*source.name, &*source.text));
     shell::quoted(if is_bundled { &source.name } else { &source.file })
 }
@@ -98,7 +99,7 @@ impl Seeds {
 
 /// Draws a base seed that is short enough to be typed.
 #[expect(clippy::disallowed_types, reason = "drawn before anything runs, and printed")]
-pub(super) fn drawn() -> u64 {
+pub(crate) fn drawn() -> u64 {
     use std::hash::{BuildHasher, Hasher};
     std::hash::RandomState::new().build_hasher().finish() % 1_000_000_000_000
 }

@@ -5,11 +5,11 @@ use std::io::Write as _;
 use std::sync::atomic::AtomicBool;
 
 use super::arguments::Scenario;
+use super::program::program;
 use super::{Refused, USAGE, output, shell};
 use crate::campaign::single::How;
-use crate::campaign::sweep::{Job, Named, RUNS_FOR_MARKS, Sums, Sweep, Untried};
+use crate::campaign::sweep::{Job, RUNS_FOR_MARKS, Sums, Sweep, Untried};
 use crate::run::Options;
-use crate::run::subject::KvSubject;
 use crate::scenario::lint::{self, Finding, Severity};
 use crate::scenario::{self, Invalid, Nanos, Path, ScenarioError, Source, template};
 
@@ -53,7 +53,10 @@ fn lint(arguments: &[String]) -> Result<u8, Refused> {
     let mut wrong = false;
     for argument in arguments {
         for source in scenario::load(argument)? {
-            let mut findings = lint::lint(&source.file, &source.text);
+            let mut findings = match program().system.split(&source) {
+                Ok((text, _)) => lint::lint(&source.file, &text),
+                Err(error) => vec![Finding { severity: Severity::Error, error }],
+            };
             let is_wrong = findings.iter().any(|finding| finding.severity == Severity::Error);
             if !is_wrong {
                 findings.extend(untried(&source)?);
@@ -72,7 +75,7 @@ fn lint(arguments: &[String]) -> Result<u8, Refused> {
 
 /// Finds faults that never take effect. Only runs can show that. The runs stop when each fault took effect once, or at a limit.
 fn untried(source: &Source) -> Result<Vec<Finding>, Refused> {
-    let named = [Named { name: source.name.clone(), scenario: source.scenario()? }];
+    let named = [program().system().read(source)?];
     let scenario = &named[0].scenario;
     let (sums, stop) = (Sums::new(&named), AtomicBool::new(false));
     let how = How { options: Options { checks: false, ..Options::default() }, ..How::default() };
@@ -83,7 +86,7 @@ fn untried(source: &Source) -> Result<Vec<Finding>, Refused> {
         if sums.all_tried() {
             break; // Most scenarios need a single run.
         }
-        sweep(job).run_into(&sums, &KvSubject, &()).map_err(|(_, error)| error)?;
+        sweep(job).run_in_arenas(&|_| how.arena, &sums, program().system(), &()).map_err(|(_, error)| error)?;
     }
     let tally = sums.take(&sweep(&[])).tallies.remove(0);
     let planned = |fault: &usize| tally.attempts[*fault].planned;

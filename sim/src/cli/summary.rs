@@ -2,6 +2,7 @@
 //!
 //! Not here: failures, which are printed after it ([`super::failures`]).
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use super::output::{CheckersJson, traffic};
@@ -10,31 +11,79 @@ use crate::arena::{ArenaKind, Traffic};
 use crate::campaign::sweep::{Named, RUNS_FOR_MARKS, Report, Tally, Untried};
 use crate::campaign::verdict::Verdict;
 use crate::plan::text::line;
-use crate::run::text::Seconds;
 use crate::scenario::Mark;
 
 /// The most faults of a scenario that are listed for one reason. The others are only counted.
 const FAULTS_MAX: usize = 5;
 
-/// The whole summary, except for the speed.
-pub(super) fn whole(scenarios: &[Named], report: &Report) -> String {
-    let parts = [table, arena, unavailable, untried, vacuous];
-    parts.map(|part| part(scenarios, report)).concat()
+/// The most scenarios that get a row each without `--verbose`.
+const ROWS_MAX: usize = 10;
+
+/// The table and its notes.
+pub(super) fn whole(scenarios: &[Named], report: &Report, is_verbose: bool) -> String {
+    if is_verbose || scenarios.len() <= ROWS_MAX {
+        let notes = [arena, unavailable, untried].map(|part| part(scenarios, report));
+        return table(by_scenario(scenarios, report), report) + &notes.concat();
+    }
+    let ran = Vec::from_iter(report.tallies.iter().filter(|tally| tally.runs > 0));
+    let passed = ran.iter().filter(|tally| tally.verdict.is_none_or(|verdict| verdict.code() == 0)).count();
+    let sentence = format!("{passed} of {} scenarios passed. --verbose shows each one, with its marks and notes.\n", ran.len());
+    table(by_folder(scenarios, report), report) + &arena(&[], report) + &sentence
 }
 
-/// A table with one row per scenario, the counts of its marks below that, and a row for the sums.
-fn table(scenarios: &[Named], report: &Report) -> String {
+/// A row of the table.
+#[derive(Default)]
+struct Row {
+    name: String,
+    sums: Tally,
+    marks_reached: usize,
+    marks_listed: usize,
+    /// The line below the row.
+    counts: String,
+}
+
+impl Row {
+    fn add(&mut self, named: &Named, tally: &Tally) {
+        let listed = named.scenario.sometimes.len();
+        self.marks_listed += listed;
+        self.marks_reached += listed - tally.missing(&named.scenario).len();
+        add(&mut self.sums, tally);
+    }
+}
+
+/// A row for each scenario, with the counts of its marks.
+fn by_scenario(scenarios: &[Named], report: &Report) -> Vec<Row> {
+    let row = |(named, tally): (&Named, &Tally)| {
+        let count = |mark| format!("{mark} {}", tally.marks.get(mark).copied().unwrap_or(0));
+        let counts = named.scenario.sometimes.iter().map(count).collect::<Vec<_>>().join(", ");
+        let mut row = Row { name: shown::name(&named.name).into_owned(), counts, ..Row::default() };
+        row.add(named, tally);
+        row
+    };
+    scenarios.iter().zip(&report.tallies).filter(|(_, tally)| tally.runs > 0).map(row).collect()
+}
+
+/// A row for each folder, with the number of its scenarios.
+fn by_folder(scenarios: &[Named], report: &Report) -> Vec<Row> {
+    let mut folders = BTreeMap::<&str, (usize, Row)>::new();
+    for (named, tally) in scenarios.iter().zip(&report.tallies).filter(|(_, tally)| tally.runs > 0) {
+        let (count, row) = folders.entry(named.name.split_once('/').map_or(".", |(folder, _)| folder)).or_default();
+        *count += 1;
+        row.add(named, tally);
+    }
+    folders.into_iter().map(|(folder, (count, row))| Row { name: format!("{}/ ({count})", shown::name(folder)), ..row }).collect()
+}
+
+/// A table of these rows, and a row for their sums.
+fn table(given: Vec<Row>, report: &Report) -> String {
     let head = ["scenario", "runs", "virtual", "messages", "operations", "leaders", "faults", "marks", "verdict"];
     let mut rows = vec![head.map(str::to_owned)];
     let mut counts = vec![String::new()];
     let mut all = Tally::default();
-    for (named, tally) in scenarios.iter().zip(&report.tallies).filter(|(_, tally)| tally.runs > 0) {
-        let listed = named.scenario.sometimes.len();
-        let marks = format!("{}/{listed}", listed - tally.missing(&named.scenario).len());
-        rows.push(row(&shown::name(&named.name), tally, marks, tally.verdict.unwrap_or(Verdict::Pass)));
-        let count = |mark| format!("{mark} {}", tally.marks.get(mark).copied().unwrap_or(0));
-        counts.push(named.scenario.sometimes.iter().map(count).collect::<Vec<_>>().join(", "));
-        add(&mut all, tally);
+    for Row { name, sums, marks_reached, marks_listed, counts: below } in given {
+        rows.push(row(&name, &sums, format!("{marks_reached}/{marks_listed}"), sums.verdict.unwrap_or(Verdict::Pass)));
+        counts.push(below);
+        add(&mut all, &sums);
     }
     counts.push(String::new());
     rows.push(row("all", &all, String::new(), report.verdict()));
@@ -77,6 +126,7 @@ fn row(name: &str, tally: &Tally, marks: String, verdict: Verdict) -> [String; 9
 }
 
 fn add(all: &mut Tally, tally: &Tally) {
+    all.verdict = all.verdict.into_iter().chain(tally.verdict).min();
     all.runs += tally.runs;
     all.virtual_ns += tally.virtual_ns;
     all.messages += tally.messages;
@@ -154,12 +204,13 @@ fn untried(scenarios: &[Named], report: &Report) -> String {
     out
 }
 
-/// Scenarios that prove too little: a mark never came up, or too many runs had no core.
-fn vacuous(scenarios: &[Named], report: &Report) -> String {
+/// Scenarios that prove too little: a mark never came up, or too many runs had no core. `missed` has the marks of a user's system.
+pub(crate) fn vacuous(scenarios: &[Named], report: &Report, missed: &[Vec<String>]) -> String {
     let mut out = String::new();
-    for (Named { name, scenario }, tally) in scenarios.iter().zip(&report.tallies) {
+    for ((Named { name, scenario }, tally), missed) in scenarios.iter().zip(&report.tallies).zip(missed) {
         let (runs, unavailable) = (tally.runs, tally.unavailable);
-        let missing: Vec<_> = tally.missing(scenario).iter().map(|mark| mark.name()).collect();
+        let missing: Vec<_> =
+            tally.missing(scenario).iter().map(|mark| mark.name()).chain(missed.iter().map(String::as_str)).collect();
         if runs >= RUNS_FOR_MARKS && !missing.is_empty() {
             let _ = writeln!(out, "\n{name} is vacuous: {} never happened in {runs} runs", missing.join(", "));
         }
@@ -174,7 +225,18 @@ fn vacuous(scenarios: &[Named], report: &Report) -> String {
 /// The speed of a campaign.
 pub(super) fn speed(virtual_ns: u64, cpu_ns: u64, wall_ns: u64) -> String {
     let ratio = virtual_ns.checked_div(cpu_ns).unwrap_or(0);
-    format!("{} virtual in {} CPU ({ratio} : 1), {} wall", Seconds(virtual_ns), Seconds(cpu_ns), Seconds(wall_ns))
+    format!("{} virtual in {} CPU ({ratio} : 1), {} wall", rounded(virtual_ns), rounded(cpu_ns), rounded(wall_ns))
+}
+
+/// Seconds with three digits, or all digits in front of the point.
+fn rounded(ns: u64) -> String {
+    let (seconds, ms) = (ns / 1_000_000_000, ns / 1_000_000 % 1_000);
+    match seconds {
+        0 => format!("0.{ms:03}s"),
+        1..10 => format!("{seconds}.{:02}s", ms / 10),
+        10..100 => format!("{seconds}.{}s", ms / 100),
+        _ => format!("{seconds}s"),
+    }
 }
 
 #[cfg(test)]
@@ -190,6 +252,22 @@ mod tests {
         let tally = Tally { runs: 1, traffic, inexpressible: inexpressible.iter().copied().collect(), ..Tally::default() };
         let report = Report { arena, tallies: vec![tally.clone(), tally], ..Report::default() };
         (["one", "two"].map(|name| Named { name: name.to_owned(), scenario: scenario.clone() }).into(), report)
+    }
+
+    #[test]
+    fn many_scenarios_are_summed_up_by_folder() {
+        let (scenarios, found) = report(ArenaKind::World, &[("loss", 3)]);
+        let name = |n: usize| format!("{}{n}", ["", "disks/", "reads/"][n % 3]);
+        let scenarios = Vec::from_iter((0..30).map(|n| Named { name: name(n), ..scenarios[0].clone() }));
+        let mut found = Report { tallies: vec![found.tallies[0].clone(); 30], ..found };
+        found.tallies[1].verdict = Some(Verdict::Vacuous);
+        let short = whole(&scenarios, &found, false);
+        let lines = Vec::from_iter(short.lines());
+        assert_eq!(lines.len(), 7, "{short}");
+        assert!(lines[2].starts_with("disks/ (10)") && lines[2].ends_with("vacuous") && lines[3].ends_with("pass"), "{short}");
+        assert!(lines[6].starts_with("29 of 30 scenarios passed"), "{short}");
+        assert!(whole(&scenarios, &found, true).contains("\nreads/29 asked for what world cannot do"));
+        assert_eq!([5, 1_234, 12_345, 1_234_567].map(|ms| rounded(ms * 1_000_000)), ["0.005s", "1.23s", "12.3s", "1234s"]);
     }
 
     #[test]

@@ -109,7 +109,7 @@ fn about<S: StateMachine>(event: &WorldEvent<'_, Node<S>>) -> ([Option<u64>; 2],
 }
 
 /// Writes the line of every event between two times, and bridges observations to `tracing`.
-pub(super) struct Tracer<W> {
+pub(crate) struct Tracer<W> {
     out: Option<W>,
     from_ns: u64,
     until_ns: u64,
@@ -129,7 +129,7 @@ impl<W: Write> Tracer<W> {
     }
 
     /// Shows only some events.
-    pub fn only(mut self, filter: Filter) -> Self {
+    pub(super) fn only(mut self, filter: Filter) -> Self {
         self.filter = filter;
         self
     }

@@ -19,7 +19,13 @@ impl Witness {
     pub fn call() -> Self {
         let started = std::env::current_exe().and_then(|squall| {
             // A process group of its own, so that Ctrl-C does not reach the witness.
-            Command::new(squall).arg(COMMAND).stdin(Stdio::piped()).stdout(Stdio::null()).process_group(0).spawn()
+            Command::new(squall)
+                .args(super::program::program().prefix())
+                .arg(COMMAND)
+                .stdin(Stdio::piped())
+                .stdout(Stdio::null())
+                .process_group(0)
+                .spawn()
         });
         Self(Mutex::new(started.ok()))
     }

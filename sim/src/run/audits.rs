@@ -102,7 +102,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 
     /// Lets a copy of a node's core hear forged messages.
     fn drill_forgeries(&mut self, node: NodeId) {
-        let Some(now) = self.arena.local_now(node) else { return };
+        let Some(now) = self.arena.local_now(node).filter(|_| self.subject.has_drills()) else { return };
         let drill = |process: &Node<S::Machine>| forgeries::judge(process.core()?, settings::cluster(&self.plan), now).err();
         if let Some(error) = self.arena.with_process(node, drill).flatten() {
             self.judge.violation.get_or_insert_with(|| Violation::new(Property::ElectionSafety, format!("node {node}: {error}")));
@@ -111,7 +111,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 
     /// Lets copies of a node's core meet what could happen next.
     fn rehearse(&mut self, node: NodeId) {
-        let Some(now) = self.arena.local_now(node) else { return };
+        let Some(now) = self.arena.local_now(node).filter(|_| self.subject.has_drills()) else { return };
         let facts = rehearsals::Facts {
             cluster: settings::cluster(&self.plan),
             now,

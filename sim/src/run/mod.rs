@@ -256,7 +256,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             Faults::new(Arc::new(plan.faults.clone()), entropy, calm(&plan), plan.safety.0, &mut outputs).without(A::CANNOT);
         let disks = options.checks && A::PROVIDES.contains(&Need::GhostDisks);
         let triggers = faults.waits_for_events();
-        let watch = Watch { checks: options.checks, disks, triggers, commands: options.history };
+        let follows_log = subject.log_judge().is_some();
+        let watch = Watch { checks: options.checks, disks, triggers, commands: options.history || follows_log };
         let client = |position| {
             let client = Client::new(Arc::clone(&plan), position);
             let of_cluster = A::HAS_CLUSTER_CLIENT && settings::uses_cluster_client(&plan, client.id());
@@ -273,8 +274,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             clients,
             actions: Vec::new(),
             history: HistoryOf::<S>::default(),
-            sources: options.history.then(Sources::default),
-            live: (options.checks && A::PROVIDES.contains(&Need::ClientHistory))
+            sources: watch.commands.then(Sources::default),
+            live: (options.checks && !follows_log && A::PROVIDES.contains(&Need::ClientHistory))
                 .then(|| Live::new(subject.model(), options.search_max)),
             totals: Totals::default(),
             late: Vec::new(),
@@ -360,13 +361,13 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         &self.tried
     }
 
-    /// The time of the wrong answer, if a client got one. The run may have gone on for a while.
-    pub(crate) const fn wrong_at_ns(&self) -> Option<u64> {
-        self.wrong_at_ns
+    /// Runs to the end and judges it.
+    pub fn finish(self, observer: &mut dyn Observer<Node<S::Machine>>) -> Outcome {
+        self.finish_with_time(observer).0
     }
 
-    /// Runs to the end and judges it.
-    pub fn finish(mut self, observer: &mut dyn Observer<Node<S::Machine>>) -> Outcome {
+    /// As [`Self::finish`]. Also returns the time of a wrong answer to a client.
+    pub(crate) fn finish_with_time(mut self, observer: &mut dyn Observer<Node<S::Machine>>) -> (Outcome, Option<u64>) {
         while self.ended.is_none() {
             self.step(observer);
         }

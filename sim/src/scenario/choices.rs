@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::Scenario;
 use super::error::{ScenarioError, without_bom};
 use super::nanos::Nanos;
-use super::text::{Kind, Text, Token};
+use super::text::{Kind, Text, Token, blank};
 use super::{general, lists};
 
 /// The name of a set in files.
@@ -30,6 +30,17 @@ const NO_RANGE: &str = "a single value: only where a range may stand, there may 
 pub struct Choices {
     text: String,
     sets: Vec<Set>,
+    /// It is stored here because no other struct of a scenario can gain a field.
+    pub(crate) own: Own,
+}
+
+/// The fields of a scenario that only a user's system knows.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Own {
+    /// The weights of its operations, by name. Empty if the scenario gives none.
+    pub weights: BTreeMap<String, u64>,
+    /// Its marks in `sometimes`.
+    pub marks: Vec<String>,
 }
 
 /// One set, with its byte offsets.
@@ -94,7 +105,7 @@ impl Choices {
             let close = tokens[end..].iter().find(|token| token.kind == Kind::Punct(')')).map_or(text.len(), |token| token.end);
             sets.push(Set { name: format!("{name} {equal}"), start: tokens[at].start, end: close, options });
         }
-        Ok(Self { text: text.to_owned(), sets })
+        Ok(Self { text: text.to_owned(), sets, own: Own::default() })
     }
 
     /// The text with each set replaced by one of its values.
@@ -269,9 +280,4 @@ fn measure(kind: Kind, text: &str) -> Option<u64> {
         Kind::Name => ron::from_str::<bool>(text).ok().map(u64::from),
         Kind::Punct(_) => None,
     }
-}
-
-/// Replaces all characters by spaces, except line ends.
-fn blank(text: &str) -> String {
-    text.chars().map(|c| if c == '\n' { '\n' } else { ' ' }).collect()
 }

@@ -54,7 +54,7 @@ impl ScenarioError {
     }
 
     /// An error at a byte of a text.
-    pub(super) fn at(file: &str, text: &Text<'_>, offset: usize, found: impl Into<String>, expected: impl Into<String>) -> Self {
+    pub(crate) fn at(file: &str, text: &Text<'_>, offset: usize, found: impl Into<String>, expected: impl Into<String>) -> Self {
         let Place { line, column } = text.place(offset);
         Self { file: file.into(), line, column, found: found.into(), expected: expected.into() }
     }
@@ -144,7 +144,7 @@ fn utf16(file: &str, bytes: &[u8], read: fn([u8; 2]) -> u16) -> Result<String, S
 /// A byte-order mark. Some editors write it at the start of a text.
 const BOM: &str = "\u{feff}";
 
-pub(super) fn without_bom(text: &str) -> &str {
+pub(crate) fn without_bom(text: &str) -> &str {
     text.strip_prefix(BOM).unwrap_or(text)
 }
 

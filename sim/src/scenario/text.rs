@@ -103,6 +103,20 @@ impl<'a> Text<'a> {
         items
     }
 
+    /// The tokens of a field of the outermost value, from its name to the end of its value.
+    pub(crate) fn field(&self, name: &str) -> Option<Range<usize>> {
+        let at = self.skip_attributes();
+        let open = if self.tokens.get(at)?.kind == Kind::Name { at + 1 } else { at };
+        let is_named = |item: &Range<usize>| self.punct(item.start + 1) == Some(':') && self.name(item.start) == name;
+        self.items(open).into_iter().find(is_named)
+    }
+
+    /// The bytes of an entry, with the comma behind it.
+    pub(crate) fn with_comma(&self, entry: Range<usize>) -> Range<usize> {
+        let last = if self.punct(entry.end) == Some(',') { entry.end } else { entry.end - 1 };
+        self.tokens[entry.start].start..self.tokens[last].end
+    }
+
     /// The line and column of a byte offset.
     pub(crate) fn place(&self, offset: usize) -> Place {
         let before = &self.text[..floor(self.text, offset)];
@@ -248,6 +262,17 @@ impl<'a> Text<'a> {
         }
         at
     }
+}
+
+/// Replaces all characters by spaces, except line ends.
+pub(crate) fn blank(text: &str) -> String {
+    text.chars().map(|c| if c == '\n' { '\n' } else { ' ' }).collect()
+}
+
+/// Replaces parts of a text by spaces, so that the rest keeps its lines and columns.
+pub(crate) fn blanked(text: &str, parts: &[Range<usize>]) -> String {
+    let kept = |(at, c): (usize, char)| if c != '\n' && parts.iter().any(|part| part.contains(&at)) { ' ' } else { c };
+    text.char_indices().map(kept).collect()
 }
 
 /// Escapes control characters, but not quotes.

@@ -1,5 +1,6 @@
 //! One record: its file format, reading and writing.
 
+use std::borrow::Cow;
 use std::fmt::Write as _;
 use std::fs;
 use std::io;
@@ -13,16 +14,19 @@ use super::folder::write_whole;
 use crate::arena::ArenaKind;
 use crate::campaign::single::Judged;
 use crate::entropy::v1::Fold;
-use crate::plan::Plan;
 use crate::plan::text::{field, line, list};
 use crate::plan::written;
+use crate::plan::{Op, Plan};
 use crate::run::tape::Line;
-use crate::scenario::error::{parse_ron, read_file};
-use crate::scenario::text::Text;
+use crate::scenario::error::{parse_ron, read_file, without_bom};
+use crate::scenario::text::{Text, blanked};
 use crate::scenario::{Invalid, Mark, Path as FieldPath, ScenarioError};
 
 /// The format that this build writes. Older formats are upgraded when they are read.
 pub const FORMAT: u32 = 1;
+
+/// The field of a file that names a user's system. It is no field of [`Record`], which cannot grow.
+const SYSTEM: &str = "system";
 
 /// A person's decision about a record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -144,11 +148,24 @@ impl Record {
     /// As [`Self::read`], from text; `file` is its name in errors.
     ///
     /// # Errors
-    /// If the text is invalid. The error names the mistake, its place and the expected value.
+    /// If the text is invalid, or is a record of a user's system. The error names the mistake, its place and the expected value.
     pub fn parse(file: &str, text: &str) -> Result<Self, ScenarioError> {
+        Self::parse_of(None, file, text)
+    }
+
+    /// As [`Self::parse`], for a record of a user's system. `None` stands for the bundled key-value store.
+    pub(crate) fn parse_of(system: Option<&str>, file: &str, text: &str) -> Result<Self, ScenarioError> {
         check_format(file, text, FORMAT, "this record")?;
-        let mut record: Self = parse_ron(file, text, "a seed record")?;
-        record.validate().map_err(|invalid| ScenarioError::locate(file, text, &invalid))?;
+        let (named, rest) = split_system(text).unzip();
+        let mut record: Self = parse_ron(file, rest.as_deref().unwrap_or(text), "a seed record")?;
+        if named.as_deref() != system {
+            let say =
+                |system: Option<&str>| system.map_or("Squall's key-value store".to_owned(), |name| format!("the system {name}"));
+            let found = format!("a record of {}", say(named.as_deref()));
+            let expected = format!("one of {}; only the program that wrote it can run it", say(system));
+            return Err(ScenarioError::of_file(file, found, expected));
+        }
+        record.validate(system.is_some()).map_err(|invalid| ScenarioError::locate(file, text, &invalid))?;
         let recorded = u64::from_str_radix(&record.plan_hash, 16).unwrap_or_default();
         if written::has_hash(&Text::new(text), &FieldPath::new().field("plan"), recorded) {
             // The plan is the same, but an earlier release wrote it in other words.
@@ -157,7 +174,7 @@ impl Record {
         Ok(record)
     }
 
-    fn validate(&self) -> Result<(), Invalid> {
+    fn validate(&self, has_own_commands: bool) -> Result<(), Invalid> {
         let invalid = |name, found: &str, expected: &str| {
             let path = FieldPath::new().field(name);
             Err(Invalid { path, found: format!("{found:?}"), expected: expected.to_owned() })
@@ -174,14 +191,28 @@ impl Record {
                 return invalid(name, value, "16 hexadecimal digits");
             }
         }
-        self.plan.validate().map_err(|invalid| invalid.within("plan"))
+        let mut plan = Cow::Borrowed(&self.plan);
+        if has_own_commands {
+            // The length of such a command's text says nothing about the length of its entry.
+            let operations = plan.to_mut().clients.iter_mut().flat_map(|client| &mut client.operations);
+            operations.for_each(|operation| operation.op = Op::Delete);
+        }
+        plan.validate().map_err(|invalid| invalid.within("plan"))
     }
 
     /// The text of the file.
     #[must_use]
     pub fn to_ron(&self) -> String {
+        self.to_ron_of(None)
+    }
+
+    /// As [`Self::to_ron`], with the name of a user's system.
+    pub(crate) fn to_ron_of(&self, system: Option<&str>) -> String {
         let mut out = format!("// {}: {}\n(\n", self.property, self.message.replace(['\n', '\r'], " "));
         field(&mut out, "format", &self.format);
+        if let Some(system) = system {
+            field(&mut out, SYSTEM, &system);
+        }
         field(&mut out, "status", &self.status);
         field(&mut out, "arena", &self.arena);
         if self.bug.is_some() {
@@ -221,6 +252,11 @@ impl Record {
     /// # Errors
     /// If the folder or the file cannot be written.
     pub fn write(&self, folder: &Path) -> io::Result<PathBuf> {
+        self.write_of(None, folder)
+    }
+
+    /// As [`Self::write`], with the name of a user's system.
+    pub(crate) fn write_of(&self, system: Option<&str>, folder: &Path) -> io::Result<PathBuf> {
         fs::create_dir_all(folder)?;
         let name = self.file_name();
         let mut path = folder.join(&name);
@@ -228,15 +264,25 @@ impl Record {
             if !path.exists() {
                 break;
             }
-            if Self::read(&path).is_ok_and(|known| !known.is_edited()) {
+            if read_file(&path).and_then(|text| Self::parse_of(system, "", &text)).is_ok_and(|known| !known.is_edited()) {
                 return Ok(path);
             }
             path = folder.join(format!("{}-{number}.ron", name.trim_end_matches(".ron")));
         }
         let partial = folder.join(format!(".{}.partial-{:016x}", self.file_name(), self.plan.seed));
-        write_whole(&path, &partial, &self.to_ron())?;
+        write_whole(&path, &partial, &self.to_ron_of(system))?;
         Ok(path)
     }
+}
+
+/// The name of the user's system that a record's text names, and the text without that field.
+pub(crate) fn split_system(text: &str) -> Option<(String, String)> {
+    // Most records name none, and some have megabytes.
+    let text = text.contains(SYSTEM).then(|| without_bom(text))?;
+    let scanned = Text::new(text);
+    let field = scanned.field(SYSTEM).filter(|field| field.len() == 3)?;
+    let name = ron::from_str(scanned.says(scanned.tokens()[field.end - 1])).ok()?;
+    Some((name, blanked(text, &[scanned.with_comma(field)])))
 }
 
 /// The text of a hash, in the same form everywhere.

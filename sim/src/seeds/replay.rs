@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::record::{Record, Status, hex};
-use crate::campaign::single::{How, Judged, judge};
+use crate::campaign::single::{How, Judged};
+use crate::campaign::system::System;
 use crate::run::settings::SettingsError;
 use crate::run::subject::KvSubject;
 use crate::scenario::Mark;
@@ -29,8 +30,12 @@ pub struct Replayed {
 /// # Errors
 /// If the engine rejects the plan's settings.
 pub fn replay(record: &Record) -> Result<Replayed, SettingsError> {
-    let how = how_of(record);
-    let judged = judge(Arc::new(record.plan.clone()), &KvSubject, how)?;
+    replay_on(&KvSubject, record)
+}
+
+/// As [`replay`], with any system.
+pub(crate) fn replay_on(system: &dyn System, record: &Record) -> Result<Replayed, SettingsError> {
+    let judged = system.judge(Arc::new(record.plan.clone()), how_of(record), &|_| ())?.judged;
     let reached = judged.outcome.as_ref().map(|outcome| &outcome.marks);
     let stale = record.marks.iter().copied().filter(|mark| !reached.is_some_and(|marks| marks.contains_key(mark))).collect();
     let comparable = record.hash_is_comparable() && bug_is_active(record);

@@ -107,7 +107,7 @@ pub(super) struct Settings {
 impl<M: Machine> Raft<M> {
     /// The settings of a member that keeps its data in this folder. The folder is made if it is missing.
     pub fn builder(folder: impl Into<PathBuf>) -> Builder<M> {
-        Builder::new(folder.into(), name_of::<M>().to_owned(), Typed::new())
+        Builder::new(folder.into(), name_of::<M>().to_owned(), Typed::default())
     }
 
     /// Starts a cluster of so many voters in this process, with disks and a network in memory. It is meant for tests. The network

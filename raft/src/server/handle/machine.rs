@@ -168,13 +168,27 @@ impl<M> Drop for Typed<M> {
 
 impl<M: Machine> Clone for Typed<M> {
     fn clone(&self) -> Self {
-        self.view()
+        if self.state.get().is_some() {
+            return self.view();
+        }
+        // A restore may be under way, whose parts cannot be decoded yet.
+        let mut copy = self.fresh();
+        (copy.encoded, copy.is_restoring, copy.digest) = (self.encoded.clone(), self.is_restoring, self.digest);
+        copy
+    }
+}
+
+impl<M: Machine> Default for Typed<M> {
+    fn default() -> Self {
+        Self::sharing(Arc::new(Shared { failure: OnceLock::new(), replaced: Mutex::default() }))
     }
 }
 
 impl<M: Machine> Typed<M> {
-    pub(super) fn new() -> Self {
-        Self::sharing(Arc::new(Shared { failure: OnceLock::new(), replaced: Mutex::default() }))
+    /// The name that folders and clusters keep.
+    #[must_use]
+    pub fn name() -> &'static str {
+        name_of::<M>()
     }
 
     const fn sharing(shared: Arc<Shared<M>>) -> Self {

@@ -20,11 +20,11 @@ use crate::cli::campaign::{Scenarios, cores};
 use crate::cli::failures::{Failures, Recorded};
 use crate::cli::interrupt::{self, Ended};
 use crate::cli::output::{self, PanicJson, Stopped};
+use crate::cli::program::program;
 use crate::cli::progress::Progress;
 use crate::cli::run::wall;
 use crate::cli::witness::Witness;
 use crate::cli::{INTERRUPTED, PANIC, Refused, USAGE, shown};
-use crate::run::subject::KvSubject;
 
 /// The most panics of squall itself that a state keeps.
 const PANICS_MAX: usize = 16;
@@ -127,7 +127,7 @@ impl Explorer {
             }
             let scenarios = &self.scenarios.named;
             let sweep = Sweep { scenarios, jobs: &jobs, workers: self.workers, how: How::default(), stop: &self.stop };
-            let ended = sweep.run_in_arenas(&|job| self.arena_of(*job), &Sums::new(scenarios), &KvSubject, self);
+            let ended = sweep.run_in_arenas(&|job| self.arena_of(*job), &Sums::new(scenarios), program().system(), self);
             ended.map_err(|(name, error)| format!("{name}: {error}"))?;
             self.save();
         }

@@ -6,6 +6,8 @@
 
 mod lane;
 pub mod live;
+#[doc(hidden)]
+pub mod log_order;
 pub(in crate::run) mod outages;
 pub mod subject;
 

@@ -11,6 +11,7 @@ use squall_checkers::model::kv::{Input, Kv as KvModel, Output};
 use squall_raft::applier::StateMachine;
 use squall_raft::applier::kv::{Answer, Kv, Operation as KvOperation};
 
+use super::log_order::LogJudge;
 use crate::plan::{Expected, Op, Operation, Value};
 
 /// A state machine under test.
@@ -65,6 +66,17 @@ pub trait Subject: Clone + Send + 'static {
     /// For a model with a [`Spelling`](squall_checkers::format::spelling::Spelling), [`jsonl::write`] does this.
     fn write_history(&self, history: &HistoryOf<Self>, witness: &[Option<u64>]) -> Option<String> {
         let _ = (history, witness);
+        None
+    }
+
+    /// Returns whether copies of nodes and disks meet scripts that test the engine. The default is true.
+    fn has_drills(&self) -> bool {
+        true
+    }
+
+    /// A judge that follows the order of the log. It replaces the search with the model.
+    #[doc(hidden)]
+    fn log_judge(&self) -> Option<&dyn LogJudge<Self::Model>> {
         None
     }
 }

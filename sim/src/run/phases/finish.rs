@@ -14,6 +14,7 @@ use squall_raft::node::{Node, duration_ns};
 use squall_raft::types::{LogIndex, NodeId};
 
 use crate::arena::{Arena, Traffic};
+use crate::run::clients::log_order::{Placed, respects_real_time};
 use crate::run::clients::subject::Subject;
 use crate::run::clients::{ClientContext, Source};
 use crate::run::phases::clique::holds_quorum;
@@ -188,8 +189,8 @@ fn replica<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>, node: NodeId
     run.arena.with_process(node, of).unwrap_or(down)
 }
 
-/// Ends the clients, adds the last marks and judges the clients' history.
-pub(in crate::run) fn judge<S: Subject, A: Arena<Node<S::Machine>>>(mut run: Run<S, A>) -> Outcome
+/// Ends the clients, adds the last marks and judges the clients' history. Also returns the time of a wrong answer.
+pub(in crate::run) fn judge<S: Subject, A: Arena<Node<S::Machine>>>(mut run: Run<S, A>) -> (Outcome, Option<u64>)
 where
     S::Machine: StateMachine,
 {
@@ -204,12 +205,15 @@ where
         _ => run.arena.final_violation().or_else(|| {
             let judged = run.options.checks && A::PROVIDES.contains(&Need::ClientHistory);
             let is_known = run.live.as_mut().is_some_and(|live| live.verdict() == Some(true));
-            if judged && !is_known { linearizability(&run).map(|(violation, _)| violation) } else { None }
+            let (violation, wrong_at_ns) = (judged && !is_known).then(|| linearizability(&run))??;
+            // The search at the end may stop long after the answer that is wrong.
+            run.wrong_at_ns = wrong_at_ns.filter(|_| run.subject.log_judge().is_some());
+            Some(violation)
         }),
     };
     let counters = run.arena.counters();
-    let history = written(&run);
-    Outcome {
+    let (history, wrong_at_ns) = (written(&run), run.wrong_at_ns);
+    let outcome = Outcome {
         violation,
         unavailable,
         hash: run.arena.hash(),
@@ -229,7 +233,8 @@ where
         inexpressible: inexpressible(&run),
         marks: run.judge.marks.counts().clone(),
         history,
-    }
+    };
+    (outcome, wrong_at_ns)
 }
 
 /// Requests that the arena could not carry out, and faults that were not even tried for that reason.
@@ -265,13 +270,12 @@ fn close<S: Subject, A: Arena<Node<S::Machine>>>(run: &mut Run<S, A>) {
     marks.hit_if(run.totals.unknown > 0, Mark::UnknownOutcome);
 }
 
-/// The history as text. Its witness is the order of the operations in the log.
-fn written<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>) -> Option<String> {
-    let sources = run.sources.as_ref()?;
-    let operations: Vec<_> = run.history.iter().cloned().collect();
-    // Sorted by log index. Reads of a state follow the write that made it, in the order in which they began.
-    let mut places: Vec<(u64, bool, u64, usize)> = Vec::new();
-    for (position, (source, operation)) in sources.iter().zip(&operations).enumerate() {
+/// The operations that have a place in the log, in its order, each behind its position in the history. Reads of a state follow the
+/// write that made it, in the order in which they began.
+fn in_log_order<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>) -> Vec<(usize, Placed<'_, S::Model>)> {
+    let mut places = Vec::new();
+    let sources = run.sources.iter().flat_map(|sources| sources.iter());
+    for (position, (source, operation)) in sources.zip(run.history.iter()).enumerate() {
         let place = match *source {
             Source::Command { session, sequence } => {
                 run.judge.applied_at.get(&(session.0, sequence)).map(|index| (*index, false))
@@ -280,11 +284,17 @@ fn written<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>) -> Option<St
             Source::Answered(index) => Some((index.0, true)),
             Source::Nowhere => None,
         };
-        places.extend(place.map(|(index, is_read)| (index, is_read, operation.invoked_at, position)));
+        places.extend(place.map(|(index, is_read)| (position, Placed { index, is_read, operation })));
     }
-    places.sort_unstable();
+    places.sort_by_key(|(_, placed)| (placed.index, placed.is_read, placed.operation.invoked_at));
+    places
+}
+
+/// The history as text. Its witness is the order of the operations in the log.
+fn written<S: Subject, A: Arena<Node<S::Machine>>>(run: &Run<S, A>) -> Option<String> {
+    let operations: Vec<_> = run.options.history.then(|| run.history.iter().cloned().collect())?;
     let mut witness = vec![None; operations.len()];
-    for (place, (.., position)) in (0..).zip(places) {
+    for (place, (position, _)) in (0..).zip(in_log_order(run)) {
         witness[position] = Some(place);
     }
     run.subject.write_history(&History::new(operations).ok()?, &witness)
@@ -317,6 +327,11 @@ fn in_flight_max<M: Model>(model: &M, history: &History<M::Input, M::Output>) ->
 pub(in crate::run) fn linearizability<S: Subject, A: Arena<Node<S::Machine>>>(
     run: &Run<S, A>,
 ) -> Option<(Box<Violation>, Option<u64>)> {
+    if let Some(judge) = run.subject.log_judge() {
+        let log = Vec::from_iter(in_log_order(run).into_iter().map(|(_, placed)| placed));
+        let (at, violation) = respects_real_time(&run.subject.model(), &log).and_then(|()| judge.judge(&log)).err()?;
+        return Some((violation, Some(log[at].operation.returned_at)));
+    }
     let history = match History::new(run.history.iter().cloned().collect()) {
         Ok(history) => history,
         Err(error) => return Some((Violation::new(Property::GaveUp, format!("the history is no history: {error}")), None)),

@@ -88,7 +88,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 
     /// Ends the run, unless a node's counts are wrong.
     fn end_audited(&mut self, is_idle: bool) {
-        let drilled = if is_idle && self.options.checks { self.drill_copies() } else { None };
+        let drilled = if is_idle && self.options.checks && self.subject.has_drills() { self.drill_copies() } else { None };
         if is_idle {
             self.arena.came_to_rest();
         }

@@ -1,0 +1,116 @@
+//! The system that this process tests. `squall` tests the key-value store, and a user's test target tests the user's system.
+
+use std::io::Write;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+
+use super::Refused;
+use super::trace::Tracer;
+use crate::campaign::crashpoints::{Part, Walk, walk};
+use crate::campaign::single::{How, watch};
+use crate::campaign::system::System;
+use crate::plan::Plan;
+use crate::run::record::state_at::{Glance, StateAt, StepCount};
+use crate::run::settings::SettingsError;
+use crate::run::subject::{KvSubject, Subject};
+use crate::scenario::error::read_file;
+use crate::scenario::{self, ScenarioError, Source};
+use crate::seeds::record::Record;
+
+/// The argument in front of a command in a user's test target. Without it, arguments choose tests.
+pub(crate) const PREFIX: &str = "squall";
+
+static PROGRAM: OnceLock<Program> = OnceLock::new();
+
+/// The settings that a program brings along.
+pub(crate) struct Program {
+    /// The name of a user's system; `None` in `squall` itself.
+    pub name: Option<String>,
+    pub system: Box<dyn System + Send>,
+    pub inspector: Box<dyn Inspector>,
+    /// Finds the scenarios that run if a command names none.
+    pub scenarios: Box<dyn Fn() -> Result<Vec<Source>, ScenarioError> + Send + Sync>,
+}
+
+impl Program {
+    /// Makes it the program of this process. The first call counts.
+    #[cfg(feature = "harness")]
+    pub fn install(self) {
+        PROGRAM.get_or_init(|| self);
+    }
+
+    pub fn system(&self) -> &dyn System {
+        &*self.system
+    }
+
+    /// The argument that comes before a command when this program starts another copy of itself.
+    pub fn prefix(&self) -> Option<&'static str> {
+        self.name.as_ref().map(|_| PREFIX)
+    }
+
+    /// Reads a record, which must be one of this system.
+    pub fn record(&self, path: &Path) -> Result<Record, ScenarioError> {
+        self.parse_record(&path.display().to_string(), &read_file(path)?)
+    }
+
+    pub fn parse_record(&self, file: &str, text: &str) -> Result<Record, ScenarioError> {
+        let record = Record::parse_of(self.name.as_deref(), file, text)?;
+        self.system.admit(&record.plan).map_err(|invalid| ScenarioError::locate(file, text, &invalid.within("plan")))?;
+        Ok(record)
+    }
+
+    /// Describes a panic outside of a run.
+    pub fn blame(&self, said: &str) -> String {
+        match self.name {
+            Some(_) => format!("a panic outside of a run: {said}"),
+            None => format!("squall panicked, which is a bug of squall itself: {said}"),
+        }
+    }
+}
+
+/// The program of this process.
+pub(crate) fn program() -> &'static Program {
+    PROGRAM.get_or_init(|| Program {
+        name: None,
+        system: Box::new(KvSubject),
+        inspector: Box::new(KvSubject),
+        scenarios: Box::new(|| Ok(scenario::bundled())),
+    })
+}
+
+/// A trace with any destination.
+pub(crate) type AnyTracer = Tracer<Box<dyn Write + Send>>;
+
+/// Runs a plan again in order to look into it. Each `None` stands for a run that hangs.
+pub(crate) trait Inspector: Send + Sync {
+    fn trace(&self, plan: &Arc<Plan>, how: How, tracer: AnyTracer) -> Result<Option<AnyTracer>, Refused>;
+
+    /// The whole trace, in memory.
+    fn text(&self, plan: &Arc<Plan>, how: How) -> Result<Option<Vec<u8>>, Refused>;
+
+    /// The state of all nodes at a time.
+    fn state_at(&self, plan: &Arc<Plan>, how: How, at_ns: u64) -> Result<Option<StateAt>, Refused>;
+
+    fn walk(&self, plan: &Arc<Plan>, how: How, part: Part, told: &mut dyn FnMut(u64, &Walk)) -> Result<Walk, SettingsError>;
+}
+
+impl<S: Subject + Sync> Inspector for S {
+    fn trace(&self, plan: &Arc<Plan>, how: How, tracer: AnyTracer) -> Result<Option<AnyTracer>, Refused> {
+        Ok(watch(plan, self, how, tracer)?)
+    }
+
+    fn text(&self, plan: &Arc<Plan>, how: How) -> Result<Option<Vec<u8>>, Refused> {
+        let tracer = watch(plan, self, how, Tracer::new(plan, Some(Vec::new()), 0, u64::MAX))?;
+        Ok(tracer.map_or(Ok(None), Tracer::finish)?)
+    }
+
+    fn state_at(&self, plan: &Arc<Plan>, how: How, at_ns: u64) -> Result<Option<StateAt>, Refused> {
+        let counted = watch(plan, self, how, StepCount::until(at_ns))?;
+        let glance = counted.map_or(Ok(None), |counted| watch(plan, self, how, Glance::after(counted)))?;
+        Ok(glance.and_then(Glance::seen))
+    }
+
+    fn walk(&self, plan: &Arc<Plan>, how: How, part: Part, told: &mut dyn FnMut(u64, &Walk)) -> Result<Walk, SettingsError> {
+        walk(plan, self, how, part, told)
+    }
+}

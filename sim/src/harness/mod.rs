@@ -1,0 +1,186 @@
+//! Puts a user's state machine under the storm, in one test target.
+//!
+//! Only [`typed`] and [`draw`] are compiled for the user's types. Everything else sees trait objects, so an edit of the state
+//! machine does not compile the simulator again.
+//!
+//! Read next: [`system`], which runs the state machine; [`trials`], the tests.
+
+mod draw;
+mod operations;
+mod replica;
+mod system;
+mod trials;
+mod typed;
+
+use std::panic::Location;
+use std::path::Path;
+use std::process::ExitCode;
+use std::sync::Arc;
+
+use squall_raft::Machine;
+use squall_raft::server::handle::Replicated;
+
+pub use self::draw::Draw;
+use self::system::OwnSystem;
+use self::typed::Rules;
+use crate::cli::program::{PREFIX, Program};
+use crate::run::subject::Subject;
+use crate::scenario::{self, ScenarioError, Source};
+
+/// The folder of the user's scenario files, below the package.
+const SCENARIOS: &str = "scenarios";
+
+/// The bundled scenarios of a test target that names none, and has no files of its own.
+const DEFAULT_SCENARIOS: [&str; 3] = ["leader-crash", "lossy-network", "snapshots/any"];
+
+/// A test target for a [`Machine`]: each scenario and each recorded failure is a test, and `squall`'s commands run with it.
+///
+/// ```no_run
+/// # use serde::{Deserialize, Serialize};
+/// # #[derive(Default, Serialize, Deserialize)]
+/// # struct Counter(u64);
+/// # impl squall_raft::Machine for Counter {
+/// #     type Command = u64;
+/// #     type Answer = u64;
+/// #     fn apply(&mut self, add: u64, _: &squall_raft::Applying) -> u64 { self.0 += add; self.0 }
+/// # }
+/// fn main() -> std::process::ExitCode {
+///     squall_sim::Storm::<Counter>::new().bundled(["leader-crash", "blackout"]).main()
+/// }
+/// ```
+#[must_use = "`main` runs it"]
+pub struct Storm<M: Machine> {
+    name: String,
+    bundled: Option<Vec<String>>,
+    rules: Rules<M>,
+}
+
+impl<M: Machine> Default for Storm<M> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl<M: Machine> Storm<M> {
+    /// A storm whose operations are the variants of [`Machine::Command`]. Their fields are [drawn](Draw::any) from the seed.
+    pub fn new() -> Self {
+        Self { name: <M as Replicated>::Inner::name().to_owned(), bundled: None, rules: Rules::new() }
+    }
+
+    /// Sets the name by which records know this system. The default is the name of the type, as serde knows it.
+    pub fn named(mut self, name: impl Into<String>) -> Self {
+        self.name = name.into();
+        self
+    }
+
+    /// Adds bundled scenarios, by their names in `squall scenario list`.
+    pub fn bundled(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.bundled.get_or_insert_default().extend(names.into_iter().map(Into::into));
+        self
+    }
+
+    /// Adds an operation, or replaces the one with this name. `draw` must take all its randomness from its argument.
+    pub fn operation(mut self, name: &str, draw: impl Fn(&mut Draw) -> M::Command + Send + Sync + 'static) -> Self {
+        self.rules.operations.insert(name.to_owned(), Some(Box::new(draw)));
+        self
+    }
+
+    /// Leaves an operation out.
+    pub fn without(mut self, name: &str) -> Self {
+        self.rules.operations.insert(name.to_owned(), None);
+        self
+    }
+
+    /// Judges answers by a simpler implementation. `step` gets all commands and queries in the order of the log. Without a model,
+    /// a fresh copy of the state machine gives the right answers.
+    pub fn model<T: Clone + Send + Sync + 'static>(mut self, initial: T, step: fn(&mut T, M::Command) -> M::Answer) -> Self {
+        self.rules.model = Some(Box::new(move || {
+            let mut state = initial.clone();
+            Box::new(move |command| step(&mut state, command))
+        }));
+        self
+    }
+
+    /// Adds a rule that must hold after each command.
+    pub fn invariant(mut self, name: &str, holds: impl Fn(&M) -> bool + Send + Sync + 'static) -> Self {
+        self.rules.invariants.push((name.to_owned(), Box::new(holds)));
+        self
+    }
+
+    /// Adds a mark, which a run reaches if a command and its answer match. A scenario that lists the mark in `sometimes` fails if
+    /// none of its runs reaches it.
+    pub fn mark(mut self, name: &str, is_reached: impl Fn(&M::Command, &M::Answer) -> bool + Send + Sync + 'static) -> Self {
+        self.rules.marks.push((name.to_owned(), Box::new(is_reached)));
+        self
+    }
+
+    /// Runs the tests, or the command behind the argument `squall`. It must be the `main` of a target with `harness = false`.
+    #[must_use]
+    #[track_caller]
+    pub fn main(self) -> ExitCode {
+        let Self { name, bundled, rules } = self;
+        typed_main(name, bundled, Arc::new(rules), Location::caller())
+    }
+}
+
+/// As [`Storm::main`], for a state machine of bytes with its own model. The simulator is compiled again for the subject's type.
+#[must_use]
+#[track_caller]
+pub fn subject_main<S: Subject + Sync>(name: &str, subject: S, bundled: &[&str]) -> ExitCode {
+    let bundled = Some(bundled.iter().map(|name| (*name).to_owned()).collect());
+    let (name, system, inspector) = (Some(name.to_owned()), Box::new(subject.clone()), Box::new(subject));
+    main(Program { name, system, inspector, scenarios: Box::new(move || scenarios(bundled.as_ref())) }, Location::caller())
+}
+
+fn typed_main(name: String, bundled: Option<Vec<String>>, code: Arc<dyn typed::Code>, caller: &Location<'_>) -> ExitCode {
+    let system = match OwnSystem::new(&name, code) {
+        Ok(system) => system,
+        Err(why) => return trials::refuse(&format!("{name}: {why}")),
+    };
+    let (inspector, scenarios) = (Box::new(system.subject()), Box::new(move || scenarios(bundled.as_ref())));
+    main(Program { name: Some(name), system: Box::new(system), inspector, scenarios }, caller)
+}
+
+fn main(program: Program, caller: &Location<'_>) -> ExitCode {
+    program.install();
+    let command = own_command(caller.file()).leak();
+    let arguments = Vec::from_iter(std::env::args_os().skip(1));
+    // The prefix alone is a filter of `cargo test`, which all test targets get.
+    match &arguments[..] {
+        [first, _, ..] if first == PREFIX && !is_filter(&arguments) => crate::cli::main_with(command, arguments),
+        _ => trials::main(command),
+    }
+}
+
+/// Returns whether the prefix is followed by options of a test runner instead of a command.
+fn is_filter(arguments: &[std::ffi::OsString]) -> bool {
+    arguments[1].to_str().is_some_and(|second| second.starts_with('-') && !["-h", "--help", "-V", "--version"].contains(&second))
+}
+
+/// The command that starts this program, up to the name of one of `squall`'s commands.
+fn own_command(source_file: &str) -> String {
+    let program = std::env::current_exe().unwrap_or_default();
+    let is_test = program.parent().is_some_and(|folder| folder.ends_with("deps"));
+    let built = program.file_name().and_then(|name| Some(name.to_str()?.rsplit_once('-')?.0));
+    let (Ok(package), Some(built), true) = (std::env::var("CARGO_PKG_NAME"), built, is_test) else {
+        return format!("{} {PREFIX}", squall_ctl::shell::quoted(&program));
+    };
+    // The name of the program has underscores where the name of the target has dashes.
+    let target = source_file.trim_end_matches(".rs").split('/').rfind(|part| part.replace('-', "_") == built).unwrap_or(built);
+    format!("cargo test -p {package} --test {target} -- {PREFIX}")
+}
+
+/// The user's own scenarios, and the bundled ones with these names.
+fn scenarios(bundled: Option<&Vec<String>>) -> Result<Vec<Source>, ScenarioError> {
+    let mut sources = if Path::new(SCENARIOS).is_dir() { scenario::load(SCENARIOS)? } else { Vec::new() };
+    let default = DEFAULT_SCENARIOS.into_iter().filter(|_| bundled.is_none() && sources.is_empty());
+    for name in Vec::from_iter(bundled.into_iter().flatten().map(String::as_str).chain(default)) {
+        for source in scenario::load(name)? {
+            // A user's file hides the bundled scenario of its name.
+            if sources.iter().all(|known| known.name != source.name) {
+                sources.push(source);
+            }
+        }
+    }
+    Ok(sources)
+}

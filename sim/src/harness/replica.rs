@@ -1,0 +1,161 @@
+//! A user's state machine in a node, and the guard that names its panics and its endless loops.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use bytes::Bytes;
+use squall_raft::Applying;
+use squall_raft::applier::StateMachine;
+use squall_raft::applier::snapshot::{Part, RestoreError};
+
+use super::typed::place;
+use crate::campaign::panics;
+
+const MILLION: u64 = 1_000_000;
+
+/// Follows the calls into the user's code during the runs of one seed.
+pub(super) struct Guard {
+    pub name: String,
+    present: Mutex<Calls>,
+}
+
+/// The number of calls so far, and the one that has not returned.
+pub(super) type Calls = (u64, Option<&'static str>);
+
+impl Guard {
+    pub fn new(name: &str) -> Arc<Self> {
+        Arc::new(Self { name: name.to_owned(), present: Mutex::default() })
+    }
+
+    pub fn calls(&self) -> Calls {
+        *self.present.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Calls the user's code. `what` completes the sentence "it panics ...".
+    pub fn call<T>(&self, what: &'static str, call: impl FnOnce() -> T) -> T {
+        let note = |what| {
+            let calls = &mut *self.present.lock().unwrap_or_else(PoisonError::into_inner);
+            *calls = (calls.0 + 1, what);
+        };
+        note(Some(what));
+        let returned = catch_unwind(AssertUnwindSafe(call));
+        note(None);
+        returned.unwrap_or_else(|_| panics::raise(format!("{} panics {what}: {}", self.name, panics::take())))
+    }
+}
+
+/// The methods of a [`StateMachine`] that a typed one implements, as a trait object.
+pub(super) trait Erased: Send {
+    fn apply_at(&mut self, at: &Applying, command: &[u8]) -> Bytes;
+    fn query(&self, query: &[u8]) -> Bytes;
+    fn failure(&self) -> Option<&str>;
+    fn digest(&self) -> u64;
+    fn save(&self, from: Option<&[u8]>) -> Option<Part>;
+    fn restore(&mut self, part: &[u8]) -> Result<(), RestoreError>;
+    fn copy(&self) -> Box<dyn Erased>;
+    fn view(&self) -> Box<dyn Erased>;
+    fn fresh(&self) -> Box<dyn Erased>;
+}
+
+impl<S: StateMachine + Send + 'static> Erased for S {
+    fn apply_at(&mut self, at: &Applying, command: &[u8]) -> Bytes {
+        StateMachine::apply_at(self, at, command)
+    }
+
+    fn query(&self, query: &[u8]) -> Bytes {
+        StateMachine::query(self, query)
+    }
+
+    fn failure(&self) -> Option<&str> {
+        StateMachine::failure(self)
+    }
+
+    fn digest(&self) -> u64 {
+        StateMachine::digest(self)
+    }
+
+    fn save(&self, from: Option<&[u8]>) -> Option<Part> {
+        StateMachine::save(self, from)
+    }
+
+    fn restore(&mut self, part: &[u8]) -> Result<(), RestoreError> {
+        StateMachine::restore(self, part)
+    }
+
+    fn copy(&self) -> Box<dyn Erased> {
+        Box::new(self.clone())
+    }
+
+    fn view(&self) -> Box<dyn Erased> {
+        Box::new(StateMachine::view(self))
+    }
+
+    fn fresh(&self) -> Box<dyn Erased> {
+        Box::new(StateMachine::fresh(self))
+    }
+}
+
+/// The state machine of a node: the adapter that a handle uses in production, around the user's type.
+pub(super) struct Replica {
+    pub inner: Box<dyn Erased>,
+    pub guard: Arc<Guard>,
+    /// As in [`Subject::refusing_snapshots`](crate::Subject::refusing_snapshots).
+    pub refused_ppm: u64,
+}
+
+impl Replica {
+    fn beside(&self, inner: Box<dyn Erased>) -> Self {
+        Self { inner, guard: Arc::clone(&self.guard), refused_ppm: self.refused_ppm }
+    }
+
+    /// Ends the run where a server would halt.
+    fn checked<T>(&self, result: T) -> T {
+        self.inner.failure().map_or(result, |why| panics::raise(format!("{} halts its member: {why}", self.guard.name)))
+    }
+}
+
+impl Clone for Replica {
+    fn clone(&self) -> Self {
+        self.beside(self.guard.call("while its state is encoded", || self.inner.copy()))
+    }
+}
+
+impl StateMachine for Replica {
+    fn apply(&mut self, command: &[u8]) -> Bytes {
+        StateMachine::apply_at(self, &Applying::default(), command)
+    }
+
+    fn apply_at(&mut self, at: &Applying, command: &[u8]) -> Bytes {
+        let answer = self.guard.call("in `apply`", || self.inner.apply_at(&place(at.index), command));
+        self.checked(answer)
+    }
+
+    fn query(&self, query: &[u8]) -> Bytes {
+        self.checked(self.guard.call("in `query`", || self.inner.query(query)))
+    }
+
+    fn digest(&self) -> u64 {
+        self.inner.digest()
+    }
+
+    fn save(&self, from: Option<&[u8]>) -> Option<Part> {
+        if self.refused_ppm == MILLION || from.is_some() && self.inner.digest() % MILLION < self.refused_ppm {
+            return None;
+        }
+        // A server would drop the snapshot, and its log would grow for ever.
+        let refused = || panics::raise(format!("the state of {} cannot be encoded and decoded again", self.guard.name));
+        self.inner.save(from).or_else(refused)
+    }
+
+    fn restore(&mut self, part: &[u8]) -> Result<(), RestoreError> {
+        self.inner.restore(part)
+    }
+
+    fn view(&self) -> Self {
+        self.checked(self.beside(self.guard.call("while its state is encoded", || self.inner.view())))
+    }
+
+    fn fresh(&self) -> Self {
+        self.beside(self.inner.fresh())
+    }
+}

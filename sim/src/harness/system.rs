@@ -1,0 +1,210 @@
+//! A user's typed state machine as a system under test.
+//!
+//! Not here: the user's types ([`super::typed`]), and the choice of commands ([`super::operations`]).
+
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use squall_checkers::history::Outcome;
+use squall_checkers::model::Model;
+use squall_checkers::violation::{Property, Violation};
+
+use super::operations::{self, Operations};
+use super::replica::{Guard, Replica};
+use super::typed::Code;
+use crate::campaign::apart::{self, Ended};
+use crate::campaign::panics;
+use crate::campaign::single::{How, Judged, Ran, judge_telling};
+use crate::campaign::sweep::{Named, cpu_ns};
+use crate::campaign::system::System;
+use crate::plan::{Operation, Plan};
+use crate::run::clients::log_order::{LogJudge, Placed, Wrong};
+use crate::run::settings::SettingsError;
+use crate::run::subject::{Ask, Subject};
+use crate::scenario::choices::Own;
+use crate::scenario::{Invalid, ScenarioError, Source};
+
+/// A call into the user's code is taken for an endless loop after this time, or at most twice as much.
+const CALL_LIMIT: Duration = Duration::from_secs(5);
+
+pub(super) struct OwnSystem {
+    name: String,
+    code: Arc<dyn Code>,
+    operations: Operations,
+}
+
+impl OwnSystem {
+    pub fn new(name: &str, code: Arc<dyn Code>) -> Result<Self, String> {
+        Ok(Self { name: name.to_owned(), operations: Operations::of(&*code)?, code })
+    }
+
+    /// A subject for the runs of one seed.
+    pub fn subject(&self) -> OwnSubject {
+        OwnSubject { code: Arc::clone(&self.code), guard: Guard::new(&self.name), marks: Arc::default() }
+    }
+
+    /// The likely cause in the user's code, for failures that the engine does not have with a sound state machine.
+    fn suspicion(&self, property: Property, message: &str) -> Option<String> {
+        let name = &self.name;
+        match property {
+            Property::Nondeterminism => Some(format!(
+                "look at {name}: it must use no clock, no randomness, no global state, and no `HashMap` or `HashSet`"
+            )),
+            Property::StateMachineSafety if !message.contains("the invariant") => {
+                Some(format!("look at {name}: replicas differ if a snapshot loses a part of the state, as with `#[serde(skip)]`"))
+            }
+            _ => None,
+        }
+    }
+}
+
+impl System for OwnSystem {
+    fn split(&self, source: &Source) -> Result<(String, Own), ScenarioError> {
+        self.operations.split(source, &self.code.marks())
+    }
+
+    fn plan(&self, named: &Named, seed: u64) -> Plan {
+        let mut plan = Plan::draw(&named.name, &named.scenario, seed);
+        // That client does not tell the session of a command, so a command without an answer could not be found in the log.
+        plan.engine.cluster_clients = false;
+        // A typed state machine is no database, and drills test only the engine.
+        (plan.engine.database, plan.engine.disk_drills) = (false, false);
+        self.operations.fill(&mut plan, &named.scenario.disk.choices.own.weights, &*self.code, &Guard::new(&self.name));
+        plan
+    }
+
+    fn admit(&self, plan: &Plan) -> Result<(), Invalid> {
+        operations::admit(plan, &*self.code, &self.name)
+    }
+
+    fn judge(&self, plan: Arc<Plan>, how: How, _: &dyn Fn(&Judged)) -> Result<Ran, SettingsError> {
+        let subject = self.subject();
+        let (its_plan, its_subject) = (Arc::clone(&plan), subject.clone());
+        let work = move || Ok::<_, SettingsError>((judge_telling(its_plan, &its_subject, how, &|_| ())?, cpu_ns()));
+        let mut before = subject.guard.calls();
+        let hangs = || std::mem::replace(&mut before, subject.guard.calls()) == before && before.1.is_some();
+        let (mut ran, cpu_ns) = match apart::until(CALL_LIMIT, hangs, work) {
+            Ended::Done(ended) => ended?,
+            Ended::Vanished => panics::raise("the thread of the run ended without a result".to_owned()),
+            Ended::Left => {
+                let (what, seconds) = (before.1.unwrap_or_default(), CALL_LIMIT.as_secs());
+                let message = format!("{} hangs {what}: a call has not returned after {seconds} s", self.name);
+                return Ok(Ran::left(plan, how, &Violation::new(Property::Stuck, message)));
+            }
+        };
+        ran.judged.cpu_ns_apart += cpu_ns;
+        ran.own_marks = std::mem::take(&mut subject.marks.lock().unwrap_or_else(PoisonError::into_inner));
+        if let Some(failure) = &mut ran.judged.failure
+            && let Some(suspicion) = self.suspicion(failure.property, &failure.message)
+        {
+            failure.message = format!("{}; {suspicion}", failure.message);
+        }
+        Ok(ran)
+    }
+}
+
+/// The user's state machine, as a run needs it.
+#[derive(Clone)]
+pub(super) struct OwnSubject {
+    code: Arc<dyn Code>,
+    guard: Arc<Guard>,
+    /// The user's marks that a run has reached.
+    marks: Arc<Mutex<BTreeSet<String>>>,
+}
+
+impl Subject for OwnSubject {
+    type Machine = Replica;
+    type Model = Texts;
+
+    fn machine(&self) -> Replica {
+        Replica { inner: self.code.replica(), guard: Arc::clone(&self.guard), refused_ppm: 0 }
+    }
+
+    fn refusing_snapshots(&self, machine: Replica, refused_ppm: u64) -> Replica {
+        Replica { refused_ppm, ..machine }
+    }
+
+    fn model(&self) -> Texts {
+        Texts
+    }
+
+    fn ask(&self, operation: &Operation, _: Option<&Bytes>) -> Ask<(String, bool)> {
+        let command = operations::command(operation);
+        let encode = || self.code.encode(command).unwrap_or_else(|why| panic!("{command} cannot be read back from RON: {why}"));
+        let (bytes, is_query) = self.guard.call("while a command is encoded and tried as a query", encode);
+        Ask { input: (command.to_owned(), is_query), bytes, is_query }
+    }
+
+    fn answer(&self, (_, is_query): &(String, bool), bytes: &Bytes) -> Option<String> {
+        Some(self.guard.call("while an answer is decoded", || self.code.decode(bytes.clone(), *is_query)))
+    }
+
+    fn seen(&self, _: &(String, bool), _: &String) -> Option<Option<Bytes>> {
+        None
+    }
+
+    fn has_drills(&self) -> bool {
+        false
+    }
+
+    fn log_judge(&self) -> Option<&dyn LogJudge<Texts>> {
+        Some(self)
+    }
+}
+
+impl LogJudge<Texts> for OwnSubject {
+    fn judge(&self, log: &[Placed<'_, Texts>]) -> Result<(), Wrong> {
+        const WHAT: &str = "in its model, an invariant or a mark";
+        let mut reference = self.guard.call(WHAT, || self.code.fresh());
+        let marks = &mut *self.marks.lock().unwrap_or_else(PoisonError::into_inner);
+        for (at, Placed { index, is_read, operation }) in log.iter().enumerate() {
+            let (command, entry) = (&operation.input.0, (!is_read).then_some(*index));
+            let answer = if let Outcome::Ok(answer) = &operation.outcome { Some(answer.as_str()) } else { None };
+            self.guard.call(WHAT, || reference.step(entry, command, answer, marks)).map_err(|(property, what)| {
+                let place = if *is_read { "after entry" } else { "at entry" };
+                let message =
+                    format!("in {}, `{command}` of client {} {place} {index} {what}", self.guard.name, operation.client);
+                (at, Violation::new(property, message))
+            })?;
+        }
+        Ok(())
+    }
+}
+
+/// Describes commands and answers, which are RON texts. It judges nothing, because the order of the log makes a search needless.
+#[derive(Clone, Copy)]
+pub(super) struct Texts;
+
+impl Model for Texts {
+    type Key = ();
+    /// A command, and whether it is a query.
+    type Input = (String, bool);
+    type Output = String;
+    type State = ();
+    type Horizon = ();
+
+    fn partition_key<'a>(&self, _: &'a Self::Input) -> Cow<'a, ()> {
+        Cow::Owned(())
+    }
+
+    fn init(&self) {}
+
+    fn step(&self, (): &(), _: &Self::Input, _: Option<&String>) -> Option<()> {
+        unreachable!("a subject with a judge of the log is never searched")
+    }
+
+    fn describe(&self, (command, _): &Self::Input, answer: Option<&String>) -> String {
+        answer.map_or_else(|| format!("`{command}`"), |answer| format!("`{command}` -> {answer}"))
+    }
+
+    fn describe_state(&self, (): &()) -> String {
+        String::new()
+    }
+
+    fn describe_key(&self, (): &()) -> String {
+        String::new()
+    }
+}

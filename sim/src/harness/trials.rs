@@ -1,0 +1,110 @@
+//! The tests of a user's target: one for each scenario, and one for each record in `seeds/`.
+//!
+//! `SQUALL_SEEDS=N` sets the number of seeds of a scenario, and `SQUALL_SEED=B` the first one, which is drawn otherwise.
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use libtest_mimic::{Arguments, Failed, Trial};
+use squall_ctl::shell;
+
+use crate::campaign::panics;
+use crate::campaign::single::{How, Judged};
+use crate::campaign::sweep::{Job, Listener, RUNS_FOR_MARKS, Sums, Sweep};
+use crate::cli::program::program;
+use crate::cli::{failures, run, summary};
+use crate::scenario::Source;
+use crate::scenario::error::read_file;
+use crate::seeds::record::{self, Record, Status};
+use crate::seeds::replay;
+
+pub(super) fn main(command: &'static str) -> ExitCode {
+    panics::keep_quiet();
+    shell::set_command(command);
+    let arguments = Arguments::from_args();
+    match trials() {
+        Ok(trials) => libtest_mimic::run(&arguments, trials).exit_code(),
+        Err(why) => refuse(&why),
+    }
+}
+
+/// Ends the program for a mistake in its settings.
+pub(super) fn refuse(why: &str) -> ExitCode {
+    squall_ctl::terminal::err(format_args!("{why}\n"));
+    ExitCode::from(crate::cli::USAGE)
+}
+
+fn trials() -> Result<Vec<Trial>, String> {
+    let base = number("SQUALL_SEED")?.unwrap_or_else(run::drawn);
+    let count = number("SQUALL_SEEDS")?.unwrap_or(RUNS_FOR_MARKS);
+    if !(1..=1_000_000).contains(&count) {
+        return Err(format!("SQUALL_SEEDS: found {count}, expected 1 to 1000000"));
+    }
+    let sources = (program().scenarios)().map_err(|error| error.to_string())?;
+    let of_scenario = |source: Source| Trial::test(source.name.clone(), move || scenario(&source, base, count));
+    let records = replay::files(Path::new(failures::OUT)).map_err(|error| format!("{}: {error}", failures::OUT))?;
+    // Several test targets share the folder. A file that names no system, or cannot be read, fails in each of them.
+    let is_ours = |path: &PathBuf| {
+        let of = read_file(path).ok().and_then(|text| record::split_system(&text)).map(|(name, _)| name);
+        of.is_none() || of == program().name
+    };
+    let of_record = |path: PathBuf| Trial::test(path.display().to_string(), move || regression(&path));
+    Ok(sources.into_iter().map(of_scenario).chain(records.into_iter().filter(is_ours).map(of_record)).collect())
+}
+
+fn number(variable: &str) -> Result<Option<u64>, String> {
+    let number = |text: String| text.parse().map_err(|_| format!("{variable}: found {text:?}, expected a number"));
+    std::env::var(variable).ok().map(number).transpose()
+}
+
+/// Stops a sweep at its first failure.
+struct FailFast(AtomicBool);
+
+impl Listener for FailFast {
+    fn ended(&self, _: &Job, judged: &Judged) {
+        self.0.fetch_or(judged.failure.is_some(), Ordering::Relaxed);
+    }
+}
+
+fn scenario(source: &Source, base: u64, count: u64) -> Result<(), Failed> {
+    let system = program().system();
+    let named = [system.read(source)?];
+    let jobs = Vec::from_iter((0..count).map(|n| Job { scenario: 0, seed: base.wrapping_add(n), twice: n == 0 }));
+    let stop = FailFast(AtomicBool::new(false));
+    let sweep = Sweep { scenarios: &named, jobs: &jobs, workers: 1, how: How::default(), stop: &stop.0 };
+    let sums = Sums::new(&named).keeping_failures();
+    sweep.run_and_search(&sums, system, &stop).map_err(|(name, error)| format!("{name}: {error}"))?;
+    let missed = sums.missed_own_marks(&named);
+    let report = sums.take(&sweep);
+    let again = |seed| format!("{} replay {} --seed {seed}", shell::command(), run::argument(source));
+    if let Some((job, said)) = report.panicked.first() {
+        return Err(format!("seed {}: {}\n  again: {}", job.seed, program().blame(said), again(job.seed)).into());
+    }
+    if let Some(judged) = report.failed.first().map(|failed| &failed.judged) {
+        let record = Record::of(judged, None).expect("the run has failed");
+        return Err(match failures::write(&record, Path::new(failures::OUT)) {
+            Ok(path) => format!("{}  recorded in {}", failures::describe(judged, &replay_command(&path)), path.display()),
+            Err(why) => format!("{}  NOT recorded: {why}", failures::describe(judged, &again(judged.plan.seed))),
+        }
+        .into());
+    }
+    let vacuous = summary::vacuous(&named, &report, &missed);
+    if vacuous.is_empty() { Ok(()) } else { Err(format!("{} (SQUALL_SEED={base})", vacuous.trim()).into()) }
+}
+
+/// A record must pass, unless a person has marked it as open. Then it must fail as recorded.
+fn regression(path: &Path) -> Result<(), Failed> {
+    let record = program().record(path)?;
+    let judged = replay::replay_on(program().system(), &record)?.judged;
+    match (&judged.failure, &record.status) {
+        (Some(failure), Status::Open(_)) if failure.property.name() == record.property => Ok(()),
+        (Some(_), _) => Err(failures::describe(&judged, &replay_command(path)).into()),
+        (None, Status::Open(_)) => Err("found a run that passes, expected a failure: set the record's status to Fixed".into()),
+        (None, Status::New | Status::Fixed) => Ok(()),
+    }
+}
+
+fn replay_command(record: &Path) -> String {
+    format!("{} replay {}", shell::command(), shell::quoted(record))
+}

@@ -1,0 +1,158 @@
+//! The test target of a user, as a user meets it. This program starts itself as that target, in a folder of its own.
+
+mod systems;
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, ExitCode};
+
+use libtest_mimic::{Arguments, Trial};
+
+const SYSTEM: &str = "SQUALL_TEST_SYSTEM";
+
+/// A user's package, with the scenario `brief`.
+struct Package(PathBuf);
+
+impl Package {
+    fn new(name: &str, fields: &str) -> Self {
+        let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("harness").join(name);
+        drop(std::fs::remove_dir_all(&folder));
+        std::fs::create_dir_all(folder.join("scenarios")).expect("a folder");
+        let package = Self(folder);
+        package.scenario(fields);
+        package
+    }
+
+    fn scenario(&self, fields: &str) {
+        let text = format!("Scenario(\n{fields}\n nodes: 3, safety: \"400ms\", clients: [Kv()])");
+        std::fs::write(self.0.join("scenarios/brief.ron"), text).expect("a file");
+    }
+
+    /// Starts the target, checks its exit code, and returns all its output.
+    #[track_caller]
+    fn run(&self, (system, mistake): (&str, &str), arguments: &str, code: i32) -> String {
+        let mut command = Command::new(std::env::current_exe().expect("this program"));
+        command.args(arguments.split_whitespace()).current_dir(&self.0).env(SYSTEM, system).env(systems::MISTAKE, mistake);
+        let output = command.env("SQUALL_SEED", "1").env("SQUALL_SEEDS", "2").env_remove("CI").output().expect("it starts");
+        let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert_eq!(output.status.code(), Some(code), "{said}");
+        said
+    }
+
+    fn record(&self) -> String {
+        let files = Vec::from_iter(std::fs::read_dir(self.0.join("seeds")).expect("a record").flatten());
+        assert_eq!(files.len(), 1);
+        format!("seeds/{}", files[0].file_name().display())
+    }
+}
+
+#[track_caller]
+fn has(said: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(said.contains(part), "found no {part:?} in:\n{said}");
+    }
+}
+
+const SOUND: (&str, &str) = ("plain", "");
+
+fn a_failure_is_recorded_replayed_and_a_regression_test_from_then_on() {
+    let (package, broken, fixed) = (Package::new("life", ""), ("invariant", "wrong"), ("invariant", ""));
+    let said = package.run(broken, "", 101);
+    let record = package.record();
+    let again = format!("again: cargo test -p squall-sim --test harness -- squall replay {record}");
+    has(&said, &["in Sum, `Add(3)` of client", "breaks the invariant \"a multiple of three\"", &again]);
+    has(&package.run(broken, &format!("squall replay {record}"), 10), &["as recorded", "a multiple of three"]);
+    has(&package.run(broken, "seeds", 101), &[&again]);
+    // The fix changes the trace, which is no nondeterminism.
+    assert!(!package.run(fixed, &format!("squall replay {record}"), 0).contains("recorded"));
+    has(&package.run(fixed, "", 0), &["2 passed"]);
+    has(&package.run(fixed, "--list --format terse", 0), &["brief: test", &format!("{record}: test")]);
+
+    has(
+        &package.run(("other", ""), &format!("squall replay {record}"), 2),
+        &["of the system Sum, expected one of the system Other"],
+    );
+    has(&package.run(("other", ""), "", 0), &["1 passed"]);
+    let refused =
+        squall_sim::seeds::record::Record::read(&package.0.join(&record)).expect_err("it is not of the key-value store");
+    has(&refused.to_string(), &["of the system Sum, expected one of Squall's key-value store"]);
+
+    let text = std::fs::read_to_string(package.0.join(&record)).expect("a record");
+    std::fs::write(package.0.join(&record), text.replacen("Put(\"Add(", "Put(\"Plus(", 1)).expect("a file");
+    has(&package.run(fixed, "seeds", 101), &["`op` \"Plus(", "expected a command of Sum"]);
+}
+
+fn a_model_judges_the_answers() {
+    has(&Package::new("model", "").run(("model", "wrong"), "", 101), &["linearizability", "`Add(3)`", "but the model answers"]);
+}
+
+fn a_sound_state_machine_passes_under_faults() {
+    let package = Package::new("sound", "");
+    package.run(SOUND, "squall run impatient-clients snapshots/any snapshots/none evicted-sessions --seed 1", 0);
+    has(&package.run(("bytes", ""), "", 0), &["single-node", "2 passed"]);
+    package.run(SOUND, "squall hunt --runs 8 --seed 1", 0);
+    has(&package.run(SOUND, "squall crashpoints scenarios/brief.ron --seed 1 --every 25", 0), &["all well"]);
+    has(&package.run(SOUND, "squall diff scenarios/brief.ron@1 scenarios/brief.ron@2", 1), &["the first difference"]);
+    has(&package.run(SOUND, "squall --nocapture", 0), &["1 filtered out"]);
+}
+
+fn mistakes_in_the_code_are_named_as_the_users() {
+    let package = Package::new("mistakes", "");
+    let fails = |mistake| package.run(("plain", mistake), "brief --exact", 101);
+    has(&fails("panic"), &["brief seed 1", "Sum panics in `apply`: three is too much at sim/tests/harness/systems.rs"]);
+    for mistake in ["clock", "map"] {
+        has(&fails(mistake), &["brief seed 1: nondeterminism", "look at Sum: it must use no clock", "applies"]);
+    }
+    has(&package.run(("plain", "unsaved"), "squall run snapshots/any --seed 1", 10), &["look at Sum", "#[serde(skip)]"]);
+    has(&package.run(("json", ""), "", 2), &["Json: the operation Command cannot be drawn", ".operation("]);
+    has(&package.run(("misspelt", ""), "", 2), &["found `without(\"Rest\")`, expected one of Add, Reset, Get"]);
+}
+
+fn an_endless_loop_is_named_as_the_users() {
+    has(&Package::new("loop", "").run(("plain", "loop"), "", 101), &["brief seed 1", "Sum hangs in `apply`"]);
+}
+
+fn scenario_files_give_weights_and_demand_marks() {
+    let package = Package::new("weights", "operations: (Reset: 1, Get: 1, Add: 0),");
+    // No command meets the mistake.
+    package.run(("plain", "panic"), "", 0);
+    package.scenario("sometimes: [\"large\", \"huge\"],");
+    let said = package.run(SOUND, "squall run", 15);
+    has(&said, &["brief is vacuous: huge never happened"]);
+    for (fields, expected) in [
+        ("operations: (Ad: 1),", "2:14: found `Ad`, expected one of the operations Add, Reset, Get; did you mean \"Add\"?"),
+        ("operations: (Add: -1),", "2:19: found `-1`, expected a weight from 0 to"),
+        ("operations: (Add: 1, Add: 2),", "2:22: found `Add`, expected each operation once"),
+        ("operations: (Add: 0),", "2:13: found `(`, expected weights such as (Add: 3)"),
+        ("operations: 7,", "2:13: found `7`, expected weights"),
+        ("sometimes: [\"larg\"],", "2:13: found `\"larg\"`, expected a mark of the engine, or one of large, huge"),
+        ("operations: (Add: 1), nods: 3,", "2:23: found unknown field `nods`"),
+    ] {
+        package.scenario(fields);
+        has(&package.run(SOUND, "squall run", 2), &[expected]);
+        has(&package.run(SOUND, "squall scenario lint scenarios", 2), &[expected.split_once(": ").expect("a place").1]);
+    }
+}
+
+macro_rules! trials {
+    ($($test:ident),* $(,)?) => {
+        vec![$(Trial::test(stringify!($test), || {
+            $test();
+            Ok(())
+        })),*]
+    };
+}
+
+fn main() -> ExitCode {
+    if let Ok(system) = std::env::var(SYSTEM) {
+        return systems::main(&system);
+    }
+    let trials = trials![
+        a_failure_is_recorded_replayed_and_a_regression_test_from_then_on,
+        a_model_judges_the_answers,
+        a_sound_state_machine_passes_under_faults,
+        mistakes_in_the_code_are_named_as_the_users,
+        an_endless_loop_is_named_as_the_users,
+        scenario_files_give_weights_and_demand_marks,
+    ];
+    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+}
