@@ -171,9 +171,6 @@ pub enum Refused {
     /// The node is still reading its disk, or has stopped.
     #[error("the member is starting, or has stopped")]
     NotReady,
-    /// The leader's state machine cannot read the command: it is one of another state machine, or of a newer version.
-    #[error("the leader's state machine cannot read it: it is one of another state machine, or of a newer version")]
-    Unreadable,
     /// The node leads, hears a leader, started a moment ago, has no vote, has a stalled disk or a damaged log, or is
     /// still writing its vote for itself.
     #[error("the member may not campaign now: it leads, hears a leader, or cannot be elected")]
@@ -184,6 +181,9 @@ pub enum Refused {
     /// The role of the sender does not allow this request. It needs an operator or a member.
     #[error("the role in the certificate does not allow it; it needs an operator or a member")]
     NotAllowed,
+    /// The leader's state machine cannot read the command: it is one of another state machine, or of a newer version.
+    #[error("the leader's state machine cannot read it: it is one of another state machine, or of a newer version")]
+    Unreadable,
 }
 
 impl From<RequestError> for Refused {
