@@ -13,6 +13,7 @@ use crate::scenario::choices::Own;
 use crate::scenario::{Invalid, ScenarioError, Source};
 
 /// Turns scenarios into plans, and plans into verdicts.
+#[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only the command line reads files"))]
 pub(crate) trait System: Sync {
     /// Takes the fields that only this system knows out of a scenario's text. Lines and columns stay as they are.
     fn split(&self, source: &Source) -> Result<(String, Own), ScenarioError> {
@@ -33,6 +34,7 @@ pub(crate) trait System: Sync {
     fn judge(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Judged)) -> Result<Ran, SettingsError>;
 }
 
+#[cfg(feature = "cli")]
 impl dyn System + '_ {
     /// Reads a scenario.
     pub(crate) fn read(&self, source: &Source) -> Result<Named, ScenarioError> {

@@ -69,7 +69,7 @@ pub trait Subject: Clone + Send + 'static {
         None
     }
 
-    /// Returns whether copies of nodes and disks meet scripts that test the engine. The default is true.
+    /// Returns whether copies of nodes meet scripts that test the engine. The default is true.
     fn has_drills(&self) -> bool {
         true
     }
