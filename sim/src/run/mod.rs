@@ -589,7 +589,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     }
 }
 
-fn calm(plan: &Plan) -> Calm {
+pub(crate) fn calm(plan: &Plan) -> Calm {
     let rates_ppm = plan.clocks.iter().filter_map(|clock| Some((clock.node()?, clock.rate_ppm))).collect();
     Calm { network: plan.network, fsync: plan.disk.fsync, rates_ppm }
 }

@@ -27,6 +27,11 @@ pub(super) struct Hardware {
     pub boot: BootNumber,
     /// The operations of the disk and the log store that are left before the machine crashes.
     pub crashes_after: Option<u64>,
+    /// True while a fault keeps the process from starting.
+    pub is_held_down: bool,
+    /// The least and the greatest duration of an operation.
+    pub latency_ns: (u64, u64),
+    pub is_stalled: bool,
     key: u64,
     draws: u64,
 }
@@ -34,7 +39,14 @@ pub(super) struct Hardware {
 impl Hardware {
     pub fn new(key: u64, has_log_store: bool) -> Self {
         let device = Device::new(key, DiskWeather::fixed(0, 0, 0));
-        Self { device, log: has_log_store.then(MemLog::new), boot: BootNumber(0), crashes_after: None, key, draws: 0 }
+        let (log, boot, latency_ns) = (has_log_store.then(MemLog::new), BootNumber(0), (0, 3_000_000));
+        Self { device, log, boot, crashes_after: None, is_held_down: false, latency_ns, is_stalled: false, key, draws: 0 }
+    }
+
+    /// Replaces the disk and the log store by empty ones.
+    pub fn empty(&mut self) {
+        let Self { device, log, boot, .. } = Self::new(mix(self.key, self.draws, 1, 0, 0), self.log.is_some());
+        (self.device, self.log, self.boot) = (device, log, boot);
     }
 }
 
@@ -49,7 +61,11 @@ pub(super) struct Machine {
 impl Machine {
     /// Lets an operation take its time. It never ends if the machine crashes before it.
     async fn operate(&self) {
-        self.time.sleep(Duration::from_micros(between(self.entropy(), 0, 3_000))).await;
+        let (low, high) = lock(&self.hardware).latency_ns;
+        self.time.sleep(Duration::from_nanos(between(self.entropy(), low, high))).await;
+        while lock(&self.hardware).is_stalled {
+            self.time.sleep(Duration::from_millis(5)).await;
+        }
         let left = lock(&self.hardware).crashes_after;
         if left == Some(0) {
             self.crashed.notify_one();
