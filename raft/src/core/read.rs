@@ -77,7 +77,7 @@ impl Core {
                 progress.heartbeat_sent(round);
             }
             let commit = self.commit.min(progress.matched);
-            let commit = if commit > replicated && self.membership().is_witness(*node) {
+            let commit = if commit > replicated && self.may_be_witness(*node) {
                 self.send(*node, 0, round, Body::Heartbeat { commit }, IoId::NOTHING, out);
                 replicated
             } else {

@@ -106,6 +106,11 @@ impl Core {
         [members.voters(), members.outgoing()].into_iter().filter_map(of_worst_quorum).min().unwrap_or_default()
     }
 
+    /// Returns whether a member is a witness, or stays one if a change that is not committed is lost.
+    pub(super) fn may_be_witness(&self, node: NodeId) -> bool {
+        self.membership().is_witness(node) || self.members_at(self.commit).is_witness(node)
+    }
+
     /// Notes the commit index in a heartbeat of a replication session, unless that was refused.
     #[inline]
     pub(super) fn note_replicated(&mut self, heartbeat: &Envelope, commit: LogIndex) {
