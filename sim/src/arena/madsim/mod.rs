@@ -244,8 +244,11 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             let found = format!("found {lost} requests that lost their connection, though nothing is in its way");
             self.violation.get_or_insert_with(|| Violation::new(Property::Liveness, found));
         }
-        let knows_older =
-            |host: &&Host<M>| lock(&host.server).as_ref().is_some_and(|server| server.look(Node::knows_older_release));
+        // A removed node no longer hears the members, so it does not learn of their upgrades.
+        let knows_older = |host: &&Host<M>| {
+            let is_member = |node: &Node<M>| node.core().is_some_and(|core| core.membership().contains(host.id));
+            lock(&host.server).as_ref().is_some_and(|server| server.look(|node| node.knows_older_release() && is_member(node)))
+        };
         let is_older = self.hosts.iter().any(|host| host.is_older);
         if let Some(host) = self.hosts.iter().find(knows_older).filter(|_| !is_older) {
             let found = format!("node {} does without what older releases lack, though all members are upgraded", host.id);
