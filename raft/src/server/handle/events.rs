@@ -56,7 +56,7 @@ pub enum Event {
     Overflowed,
 }
 
-/// What happens when the queue of an observer is full. A member never waits for an observer, because it would lose its leadership.
+/// The rule for a full queue of an observer. A member never waits for an observer, because it would lose its leadership.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Overflow {

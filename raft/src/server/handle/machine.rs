@@ -153,7 +153,7 @@ pub struct Typed<M> {
     shared: Arc<Shared<M>>,
 }
 
-/// What all copies of one member's state machine share.
+/// The data that all copies of one member's state machine share.
 struct Shared<M> {
     failure: OnceLock<String>,
     /// States that were replaced under the node's lock. A large one takes long to drop.

@@ -77,7 +77,7 @@ enum Role {
     Added,
 }
 
-/// What the handles and the upkeep of a member share.
+/// The state that the handles and the upkeep of a member share.
 struct Inner<M: Replicated, E: Env> {
     env: E,
     id: NodeId,

@@ -41,7 +41,7 @@ pub(super) struct Record {
     pub peers: BTreeMap<NodeId, String>,
 }
 
-/// What a start finds in its folder.
+/// The content of a folder at a start.
 #[derive(Clone, Debug)]
 pub(super) struct Content {
     pub record: Option<Record>,

@@ -44,7 +44,7 @@ fn link(a: &str, b: &str) -> Link {
 struct Cuts {
     all: bool,
     isolated: BTreeSet<String>,
-    /// Whether single links are cut. These override the other fields.
+    /// Links with a setting of their own, which overrides the other fields. True means that the link is cut.
     links: BTreeMap<Link, bool>,
 }
 

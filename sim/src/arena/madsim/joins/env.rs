@@ -19,7 +19,7 @@ use crate::disk::DiskWeather;
 use crate::disk::device::Device;
 use crate::entropy::v1::{between, mix};
 
-/// What a machine keeps over its boots.
+/// The parts of a machine that outlast its boots.
 pub(super) struct Hardware {
     pub device: Device,
     /// `None` if the log lies in the folder.
