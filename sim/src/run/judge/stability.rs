@@ -160,7 +160,7 @@ impl Stability {
                 known.leads = (role == RoleKind::Leader).then_some(term.0);
                 known.answered.fill((0, at_ns));
             }
-            Observation::Committed { index, .. } if known.leads.is_some() && index.0 >= known.since => {
+            Observation::Committed { index, .. } if known.leads.is_some() && !known.are_outdated && index.0 >= known.since => {
                 let is_removed = known.members.as_ref().is_some_and(|members| !members.is_voter(NodeId(node)));
                 known.removed_ns = known.removed_ns.or_else(|| is_removed.then_some(at_ns));
             }
@@ -348,6 +348,20 @@ mod tests {
         assert!(changed.observed(470 * MS, 1, &lost).is_none(), "also not after a change of the members");
         stability.lost_track(1);
         assert!(stability.observed(470 * MS, 1, &lost).is_none());
+    }
+
+    #[test]
+    fn a_leader_is_removed_only_by_members_that_the_judge_has_seen() {
+        let committed = Observation::Committed { index: LogIndex(9), term: TERM };
+        let mut stability = stability();
+        stability.observed(0, 1, &Observation::RoleChanged { term: TERM, role: RoleKind::Leader });
+        stability.know_members(1, &Configuration::of_voters([NodeId(2)]).expect("a voter"));
+        let mut promoted = stability.clone();
+        promoted.observed(0, 1, &Observation::MembersChanged { index: LogIndex(9), is_joint: false });
+        promoted.observed(0, 1, &committed);
+        assert!(promoted.sent(MS, 1, &heartbeat(2)).is_none());
+        stability.observed(0, 1, &committed);
+        assert!(stability.sent(MS, 1, &heartbeat(2)).is_some());
     }
 
     #[test]
