@@ -130,8 +130,14 @@ impl Ignored {
     ///
     /// A pattern of another form. Guessing its meaning could hide files from every rule.
     pub fn parse(text: &str) -> io::Result<Self> {
-        // Released programs and scenarios stay as they were written, and the bank has the manifest of a user, so no rule applies.
-        let of_users = ["ci/released/counter", "ci/released/examples", "ci/released/scenarios", "sim/examples/bank/Cargo.toml"];
+        // Released programs and scenarios stay as they were written, and two examples have the manifests of users, so no rule applies.
+        let of_users = [
+            "ci/released/counter",
+            "ci/released/examples",
+            "ci/released/scenarios",
+            "sim/examples/bank/Cargo.toml",
+            "sim/examples/primary-backup/Cargo.toml",
+        ];
         let never = Vec::from_iter([".git", "target"].into_iter().chain(of_users).map(str::to_owned));
         let mut ignored = Self { paths: never, endings: Vec::new() };
         for (number, line) in text.lines().map(str::trim).enumerate() {

@@ -23,6 +23,10 @@ pub mod arena;
 
 pub mod run;
 
+mod system;
+
+mod systems;
+
 pub mod campaign;
 
 pub mod seeds;
@@ -43,3 +47,5 @@ pub use harness::{Draw, Storm, subject_main};
 pub use plan::Plan;
 pub use run::clients::subject::{Ask, Subject};
 pub use scenario::Scenario;
+#[cfg(feature = "harness")]
+pub use systems::protocol;

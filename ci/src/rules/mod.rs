@@ -14,6 +14,8 @@ pub mod determinism;
 
 pub mod directions;
 
+pub mod systems;
+
 pub mod manifests;
 
 pub mod modules;
@@ -43,6 +45,7 @@ const FILE_RULES: &[FileRule] = &[
     determinism::has_no_floats,
     directions::uses_allowed_crates,
     directions::depends_on_allowed_crates,
+    systems::knows_no_engine,
     manifests::inherits_lints,
     manifests::checks_overflow,
     manifests::keeps_default_members,

@@ -78,9 +78,13 @@ fn runs_are_deterministic() {
         "fn f() -> u32 { std::process::id() }",
     ];
     for case in cases {
-        for path in
-            [CORE, "raft/src/server/peer.rs", "checkers/src/lib.rs", "sim/src/world/mod.rs", "sim/src/arena/madsim/env.rs"]
-        {
+        for path in [
+            CORE,
+            "raft/src/server/peer.rs",
+            "checkers/src/lib.rs",
+            "sim/src/world/mod.rs",
+            "sim/src/systems/squall/madsim/env.rs",
+        ] {
             assert!(!lines(determinism::is_deterministic, path, case).is_empty(), "{path}: {case}");
         }
         for path in ["sim/tests/smoke.rs", "ci/src/lib.rs", "notes.md"] {
@@ -156,6 +160,29 @@ fn sources_know_only_the_crates_below_them() {
         ("ci/tests/x.rs", "use squall_ci::tree;\nconst X: &str = \"use squall_sim::x;\";"),
     ] {
         assert_eq!(lines(rule, path, good), NONE, "{path}: {good}");
+    }
+}
+
+#[test]
+fn only_one_folder_of_the_simulator_knows_the_engine() {
+    let (rule, path) = (squall_ci::rules::systems::knows_no_engine, "sim/src/run/mod.rs");
+    for bad in [
+        "use squall_raft::node::Node;",
+        "use squall_raft::{node::Node, types::NodeId};",
+        "use squall_raft::observation::{Observation, RoleKind};",
+        "fn f(message: &squall_raft::message::Message) {}",
+        "use crate::systems::squall::judge::Judge;",
+    ] {
+        assert_eq!(lines(rule, path, bad), [1], "{bad}");
+        assert_eq!(lines(rule, "sim/src/systems/squall/mod.rs", bad), NONE, "{bad}");
+    }
+    for good in [
+        "use squall_raft::types::{NodeId, Term};",
+        "use squall_raft::membership::{Configuration, ConfigurationError};",
+        "pub use crate::systems::squall::judge::Judge;",
+        "\n#[cfg(test)]\nmod tests {\n    use squall_raft::node::Node;\n}",
+    ] {
+        assert_eq!(lines(rule, path, good), NONE, "{good}");
     }
 }
 

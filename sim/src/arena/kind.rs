@@ -6,16 +6,10 @@
 use std::fmt;
 
 use squall_checkers::violation::Need;
-use squall_raft::applier::kv::Kv;
-use squall_raft::node::Node;
 
-use super::Arena as _;
-#[cfg(madsim)]
-use super::madsim::Madsim;
 use crate::entropy::v1::mix;
 use crate::scenario::Capability;
 use crate::scenario::Scenario;
-use crate::world::World;
 
 /// An arena, by name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,9 +56,9 @@ impl ArenaKind {
     #[must_use]
     pub const fn provides(self) -> &'static [Need] {
         match self {
-            Self::World => World::<Node<Kv>>::PROVIDES,
+            Self::World => super::world::PROVIDES,
             #[cfg(madsim)]
-            Self::Madsim => Madsim::<Kv>::PROVIDES,
+            Self::Madsim => super::madsim::PROVIDES,
             #[cfg(not(madsim))]
             Self::Madsim => &[],
         }
@@ -74,9 +68,9 @@ impl ArenaKind {
     #[must_use]
     pub const fn cannot(self) -> &'static [Capability] {
         match self {
-            Self::World => World::<Node<Kv>>::CANNOT,
+            Self::World => &[],
             #[cfg(madsim)]
-            Self::Madsim => Madsim::<Kv>::CANNOT,
+            Self::Madsim => super::madsim::CANNOT,
             #[cfg(not(madsim))]
             Self::Madsim => &[],
         }

@@ -7,17 +7,13 @@
 //! Not here: what a run does in it ([`crate::run`]).
 
 pub mod kind;
-#[cfg(madsim)]
-pub mod madsim;
 mod world;
 
 use std::collections::BTreeMap;
 use std::ops::AddAssign;
 
 use squall_checkers::violation::{Need, Violation};
-use squall_raft::node::request::Request;
 use squall_raft::process::Process;
-use squall_raft::server::codec::{KINDS_AT_FIRST, KINDS_WITH_CHANGES};
 use squall_raft::types::{LocalTime, NodeId};
 
 pub use self::kind::{ArenaKind, NotBuilt};
@@ -25,6 +21,8 @@ use crate::disk::{Disk, DiskFault, DiskWeather, FaultOutcome};
 use crate::entropy::Entropy;
 use crate::network::{LinkFaults, LinkWeather};
 use crate::scenario::Capability;
+#[cfg(madsim)]
+pub use crate::systems::squall::madsim;
 use crate::world::{ClientId, Counters, NodeLook, Nodes, Observer, RequestHandle, Settings, Status, Step};
 
 /// The network traffic of an arena with real connections, summed over all nodes.
@@ -85,28 +83,6 @@ impl DriverLimits {
     pub(crate) const fn is_older(&self, position: usize, boot: u64) -> bool {
         position < self.older_nodes && (boot == 1 || self.older_again > 0 && boot.is_multiple_of(self.older_again))
     }
-}
-
-/// The kinds of messages of each older release. They have added snapshots, changes of the members, handovers, reads at followers,
-/// and witnesses.
-pub(crate) const OLDER_KINDS: [u64; 6] = [KINDS_AT_FIRST, 21, KINDS_WITH_CHANGES, 25, 27, 28];
-
-/// The port on which every node listens.
-const PORT: u16 = 7000;
-
-/// A machine's address with the port.
-pub(crate) fn address(machine: usize) -> String {
-    format!("10.0.0.{}:{PORT}", machine + 1)
-}
-
-/// One of the names of a machine.
-pub(crate) fn name(machine: usize, number: u64) -> String {
-    format!("name-{number}@{}", address(machine))
-}
-
-/// True for an order of an operator whose answer may take long.
-pub(crate) const fn is_patient(request: &Request) -> bool {
-    matches!(request, Request::HandOver { .. } | Request::Snapshot | Request::Change(_))
 }
 
 /// A place in which processes run and faults occur.

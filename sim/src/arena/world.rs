@@ -15,8 +15,10 @@ use crate::network::{LinkFaults, LinkWeather};
 use crate::scenario::Capability;
 use crate::world::{ClientId, Counters, Observer, RequestHandle, Settings, Status, Step, World};
 
+pub(super) const PROVIDES: &[Need] = &[Need::GlobalOrder, Need::GhostDisks, Need::NodeOrder, Need::ClientHistory];
+
 impl<P: Process> Arena<P> for World<P> {
-    const PROVIDES: &'static [Need] = &[Need::GlobalOrder, Need::GhostDisks, Need::NodeOrder, Need::ClientHistory];
+    const PROVIDES: &'static [Need] = PROVIDES;
     const CANNOT: &'static [Capability] = &[];
 
     fn new(entropy: Entropy, nodes: Vec<(NodeId, P::Config)>, settings: Settings) -> Self {

@@ -5,6 +5,9 @@
 
 use squall_checkers::violation::Property;
 
+use crate::run::finish::HISTORY;
+use crate::system::check_of;
+
 /// The most characters of a cause.
 const LENGTH_MAX: usize = 200;
 
@@ -26,12 +29,13 @@ const DEMANDS: [&str; 6] =
 /// ```
 #[must_use]
 pub fn cause(property: Property, message: &str) -> String {
+    let check = check_of(message).map(|(check, _)| check);
     let known = match property {
         Property::Liveness => DEMANDS.iter().find(|words| message.contains(**words)).map(|words| (*words).to_owned()),
         Property::Panic => source_line(message),
         Property::Expect => unexpected(message),
         // The message is about the values of one run only.
-        Property::Linearizability => Some("no order of the operations".to_owned()),
+        Property::Linearizability if check.is_none_or(|check| check == HISTORY) => Some("no order of the operations".to_owned()),
         _ => None,
     };
     format!("{property}: {}", known.unwrap_or_else(|| stable(message)))

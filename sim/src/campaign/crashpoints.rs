@@ -23,10 +23,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use squall_checkers::violation::{Property, Violation};
-use squall_raft::node::Node;
-use squall_raft::observation::Observation;
-use squall_raft::process::DiskOp;
-use squall_raft::store::format::SegmentId;
+use squall_raft::process::Process;
 use squall_raft::types::NodeId;
 
 use super::panics;
@@ -34,7 +31,7 @@ use super::single::{How, start};
 use crate::plan::Plan;
 use crate::run::Run;
 use crate::run::settings::SettingsError;
-use crate::run::subject::Subject;
+use crate::system::{Survey, System};
 use crate::world::{Observer, WorldEvent};
 
 /// The most events between a start and the end of a recovery. A recovery with more events hangs.
@@ -148,18 +145,17 @@ pub struct Part {
 ///
 /// # Errors
 /// If the engine rejects the plan's settings.
-pub fn walk<S: Subject>(
+pub fn walk<S: System>(
     plan: &Arc<Plan>,
     subject: &S,
     how: How,
     part: Part,
     mut told: impl FnMut(u64, &Walk),
 ) -> Result<Walk, SettingsError> {
-    let mut spy =
-        Spy { done: None, bases: vec![Vec::new(); usize::try_from(plan.nodes).unwrap_or(0) + 1], facts: Facts::default() };
+    let mut spy = Spy { done: None, survey: S::survey(plan), facts: Facts::default() };
     let mut trunk = start(plan, subject, how, &mut spy)?;
     let mut walker = Walker { walk: Walk::default(), part };
-    let mut ops = vec![0_u64; spy.bases.len()];
+    let mut ops = vec![0_u64; usize::try_from(plan.nodes).unwrap_or(0) + 1];
     while trunk.is_in_safety_phase() {
         let before = trunk.clone();
         spy.done = None;
@@ -191,7 +187,7 @@ struct Walker {
 
 impl Walker {
     /// Walks the crash points of one operation.
-    fn at<S: Subject>(&mut self, node: NodeId, op: u64, before: &Run<S>, after: &Run<S>) {
+    fn at<S: System>(&mut self, node: NodeId, op: u64, before: &Run<S>, after: &Run<S>) {
         if self.part.only.is_none() && self.part.every > 1 && !op.is_multiple_of(self.part.every) {
             return;
         }
@@ -214,7 +210,7 @@ impl Walker {
     }
 
     /// Starts a node that crashed, walks its recovery, and checks that the cluster recovers in the end.
-    fn recover<S: Subject>(&mut self, mut branch: Run<S>, node: NodeId, point: Point) -> Result<(), Box<Violation>> {
+    fn recover<S: System>(&mut self, mut branch: Run<S>, node: NodeId, point: Point) -> Result<(), Box<Violation>> {
         branch.restart(node, &mut ());
         let mut spy = Done { node, done: false };
         let (mut op, mut events) = (0, 0);
@@ -241,7 +237,7 @@ impl Walker {
         branch.finish(&mut ()).violation.map_or(Ok(()), Err)
     }
 
-    fn in_recovery<S: Subject>(&mut self, node: NodeId, op: u64, before: &Run<S>, after: &Run<S>, point: Point) {
+    fn in_recovery<S: System>(&mut self, node: NodeId, op: u64, before: &Run<S>, after: &Run<S>, point: Point) {
         for (death, at) in [(Death::Under, before), (Death::After, after)] {
             let point = Point { again: Some((op, death)), ..point };
             if self.part.only.is_some_and(|only| only != point) {
@@ -261,7 +257,7 @@ impl Walker {
 
 /// Starts a node for the second time, without another crash. The checkers compare the recovered log with
 /// the promises of its disk.
-fn come_up<S: Subject>(mut branch: Run<S>, node: NodeId) -> Result<(), Box<Violation>> {
+fn come_up<S: System>(mut branch: Run<S>, node: NodeId) -> Result<(), Box<Violation>> {
     branch.restart(node, &mut ());
     let mut events = 0;
     while !branch.is_running(node) && !branch.is_over() {
@@ -280,47 +276,20 @@ fn guarded(walk: impl FnOnce() -> Result<(), Box<Violation>>) -> Result<(), Box<
 }
 
 /// Notes the node that has completed a disk operation, and collects the facts about the run.
-struct Spy {
+struct Spy<P: Process> {
     done: Option<NodeId>,
-    /// The base index of every segment that a node made, by node.
-    bases: Vec<Vec<u64>>,
+    survey: Survey<P>,
     facts: Facts,
 }
 
-impl<M: squall_raft::applier::StateMachine> Observer<Node<M>> for Spy {
-    fn event(&mut self, _: u64, _: u64, event: WorldEvent<'_, Node<M>>) {
-        if let WorldEvent::Observed { node, observation } = event {
-            self.observed(node, observation);
-        }
-        let WorldEvent::DiskDone { node, what, result: Ok(_), .. } = event else { return };
-        self.done = Some(node);
-        self.facts.disk_operations += 1;
-        if let DiskOp::Rename { to, .. } = what
-            && let (Some(segment), Some(bases)) = (SegmentId::parse(to), self.bases.get_mut(position(node)))
-        {
-            bases.push(segment.base.0);
-            self.facts.rotations = self.facts.rotations.max(bases.len() as u64 - 1);
+impl<P: Process> Observer<P> for Spy<P> {
+    fn event(&mut self, _: u64, _: u64, event: WorldEvent<'_, P>) {
+        (self.survey)(&event, &mut self.facts);
+        if let WorldEvent::DiskDone { node, result: Ok(_), .. } = event {
+            self.done = Some(node);
+            self.facts.disk_operations += 1;
         }
     }
-}
-
-impl Spy {
-    fn observed(&mut self, node: NodeId, observation: &Observation) {
-        if let Observation::Truncated { last, .. } = observation {
-            let newest = self.bases.get(position(node)).and_then(|bases| bases.last());
-            self.facts.truncations_over_segments += u64::from(newest.is_some_and(|base| last.0 + 1 < *base));
-        }
-        if let Observation::Voted { candidate, .. } = observation {
-            self.facts.votes += u64::from(*candidate != node);
-        }
-        if let Observation::Committed { index, .. } = observation {
-            self.facts.commits = self.facts.commits.max(index.0);
-        }
-    }
-}
-
-fn position(node: NodeId) -> usize {
-    usize::try_from(node.0).unwrap_or(usize::MAX)
 }
 
 /// Notes that one node's disk has completed an operation.
@@ -329,8 +298,8 @@ struct Done {
     done: bool,
 }
 
-impl<M: squall_raft::applier::StateMachine> Observer<Node<M>> for Done {
-    fn event(&mut self, _: u64, _: u64, event: WorldEvent<'_, Node<M>>) {
+impl<P: Process> Observer<P> for Done {
+    fn event(&mut self, _: u64, _: u64, event: WorldEvent<'_, P>) {
         if let WorldEvent::DiskDone { node, .. } = event {
             self.done |= node == self.node;
         }

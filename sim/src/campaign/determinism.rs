@@ -4,15 +4,12 @@ use std::fmt;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender};
 
-use squall_raft::applier::StateMachine;
-use squall_raft::node::Node;
-
 use super::apart;
 use super::single::{How, start};
 use crate::plan::Plan;
 use crate::run::settings::SettingsError;
-use crate::run::subject::Subject;
 use crate::run::text;
+use crate::system::{Described, System};
 use crate::world::{Observer, WorldEvent};
 
 /// The first difference between two runs of one plan.
@@ -42,8 +39,8 @@ struct Lately {
     events: Vec<(u64, String)>,
 }
 
-impl<M: StateMachine> Observer<Node<M>> for Lately {
-    fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, Node<M>>) {
+impl<P: Described> Observer<P> for Lately {
+    fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, P>) {
         self.events.push((number, spoken(at_ns, number, &event)));
     }
 }
@@ -52,7 +49,7 @@ impl<M: StateMachine> Observer<Node<M>> for Lately {
 ///
 /// # Errors
 /// If the engine rejects the plan's settings.
-pub fn compare<S: Subject>(plan: &Arc<Plan>, subject: &S, how: How) -> Result<Option<Difference>, SettingsError> {
+pub fn compare<S: System>(plan: &Arc<Plan>, subject: &S, how: How) -> Result<Option<Difference>, SettingsError> {
     let (mut seen, mut seen_again) = (Lately::default(), Lately::default());
     let mut first = start(plan, subject, how, &mut seen)?;
     let mut second = start(plan, subject, how, &mut seen_again)?;
@@ -81,8 +78,8 @@ pub(super) struct Lines {
     sender: SyncSender<Said>,
 }
 
-impl<M: StateMachine> Observer<Node<M>> for Lines {
-    fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, Node<M>>) {
+impl<P: Described> Observer<P> for Lines {
+    fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, P>) {
         // The receiver is gone once a difference is found.
         let _ = self.sender.send((number, at_ns, spoken(at_ns, number, &event)));
     }
@@ -111,8 +108,9 @@ fn first_difference(first: &Receiver<Said>, second: &Receiver<Said>) -> Option<D
 }
 
 /// The line of an event, even of one that normally has no line.
-fn spoken<M: StateMachine>(at_ns: u64, number: u64, event: &WorldEvent<'_, Node<M>>) -> String {
-    text::line(at_ns, number, event).unwrap_or_else(|| format!("{} #{number} {}", text::Seconds(at_ns), text::name(event)))
+fn spoken<P: Described>(at_ns: u64, number: u64, event: &WorldEvent<'_, P>) -> String {
+    let line = text::Clients::default().line_of(at_ns, number, event);
+    line.unwrap_or_else(|| format!("{} #{number} {}", text::Seconds(at_ns), text::name_of(event)))
 }
 
 fn difference(at_ns: u64, seen: &Lately, seen_again: &Lately) -> Difference {

@@ -1,15 +1,13 @@
 //! One seed, judged: runs a plan in an arena, catches panics, and gathers evidence of a failure.
 //!
 //! The evidence (tape, last events) comes from a second run, because the first one is fast and keeps nothing. If the
-//! two differ, the difference is the failure. This module also maps an arena's name to its type (`attempt`). Not here:
-//! many seeds ([`super::sweep`]).
+//! two differ, the difference is the failure. Not here: many seeds ([`super::sweep`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use squall_checkers::violation::{Property, Violation};
-use squall_raft::node::Node;
 
 use super::apart::{self, Ended};
 use super::sweep::cpu_ns;
@@ -19,12 +17,12 @@ use crate::arena::{Arena, ArenaKind};
 use crate::plan::Plan;
 use crate::run::finish::Outcome;
 use crate::run::settings::SettingsError;
-use crate::run::subject::Subject;
 use crate::run::tape::{Line, Recorder};
 use crate::run::text::Seconds;
 use crate::run::{Options, Run};
 use crate::scenario::{Expect, Mark};
-use crate::world::{Observer, World};
+use crate::system::{InArena, System};
+use crate::world::Observer;
 
 /// The message for a difference that does not appear again.
 const ELUSIVE: &str = "two runs of one seed differ, and two more that were compared event by event do not";
@@ -117,15 +115,15 @@ impl Ran {
     }
 }
 
-/// Builds a run of a plan in a [`World`].
+/// Builds a run of a plan in a [`World`](crate::world::World).
 ///
 /// # Errors
 /// If the engine rejects the plan's settings.
-pub fn start<S: Subject>(
+pub fn start<S: System>(
     plan: &Arc<Plan>,
     subject: &S,
     how: How,
-    observer: &mut dyn Observer<Node<S::Machine>>,
+    observer: &mut dyn Observer<S::Process>,
 ) -> Result<Run<S>, SettingsError> {
     start_in(plan, subject, how, observer)
 }
@@ -134,32 +132,25 @@ pub fn start<S: Subject>(
 ///
 /// # Errors
 /// If the engine rejects the plan's settings.
-pub fn start_in<S: Subject, A: Arena<Node<S::Machine>>>(
+pub fn start_in<S: System, A: Arena<S::Process>>(
     plan: &Arc<Plan>,
     subject: &S,
     how: How,
-    observer: &mut dyn Observer<Node<S::Machine>>,
+    observer: &mut dyn Observer<S::Process>,
 ) -> Result<Run<S, A>, SettingsError> {
-    let change = |_: u64, config: &mut squall_raft::config::Config| {
-        #[cfg(feature = "mutants")]
-        {
-            config.bug = how.bug;
-        }
-        let _ = config;
-    };
-    Run::with_engine(Arc::clone(plan), subject.clone(), how.options, change, observer)
+    subject.boot(Arc::clone(plan), how, observer)
 }
 
-/// Runs a plan and judges it. A panic in the system under test becomes a verdict.
+/// Runs a plan on a [`Subject`](crate::Subject) and judges it. A panic in the system under test becomes a verdict.
 ///
 /// # Errors
 /// If the engine rejects the plan's settings, or this build does not have the arena.
-pub fn judge<S: Subject>(plan: Arc<Plan>, subject: &S, how: How) -> Result<Judged, SettingsError> {
+pub fn judge<S: System>(plan: Arc<Plan>, subject: &S, how: How) -> Result<Judged, SettingsError> {
     Ok(judge_telling(plan, subject, how, &|_| ())?.judged)
 }
 
 /// As [`judge`]. Calls `failed` for a failure, before the second run begins that writes the evidence.
-pub(crate) fn judge_telling<S: Subject>(
+pub(crate) fn judge_telling<S: System>(
     plan: Arc<Plan>,
     subject: &S,
     how: How,
@@ -197,9 +188,9 @@ pub(crate) fn judge_telling<S: Subject>(
 ///
 /// # Errors
 /// If the engine rejects the plan's settings, or this build does not have the arena.
-pub fn watch<S: Subject, O>(plan: &Arc<Plan>, subject: &S, how: How, observer: O) -> Result<Option<O>, SettingsError>
+pub fn watch<S: System, O>(plan: &Arc<Plan>, subject: &S, how: How, observer: O) -> Result<Option<O>, SettingsError>
 where
-    O: Observer<Node<S::Machine>> + Send + 'static,
+    O: Observer<S::Process> + Send + 'static,
 {
     Ok(attempt(plan, subject, how, observer)?.observer)
 }
@@ -266,27 +257,37 @@ impl CameTo {
 }
 
 /// Runs a plan to its end in the arena that `how` names.
-fn attempt<S: Subject, O>(plan: &Arc<Plan>, subject: &S, how: How, observer: O) -> Result<Attempt<O>, SettingsError>
+fn attempt<S: System, O>(plan: &Arc<Plan>, subject: &S, how: How, observer: O) -> Result<Attempt<O>, SettingsError>
 where
-    O: Observer<Node<S::Machine>> + Send + 'static,
+    O: Observer<S::Process> + Send + 'static,
 {
     how.arena.built()?;
-    match how.arena {
-        ArenaKind::World if how.apart => attempt_apart::<S, World<_>, O>(plan, subject, how, observer),
-        ArenaKind::World => attempt_here::<S, World<_>, O>(plan, subject, how, observer),
-        #[cfg(madsim)]
-        ArenaKind::Madsim => attempt_apart::<S, crate::arena::madsim::Madsim<_>, O>(plan, subject, how, observer),
-        #[cfg(not(madsim))]
-        ArenaKind::Madsim => Err(crate::arena::NotBuilt(how.arena).into()),
+    S::in_arena(how.arena, Attempting { plan, subject, how, observer })
+}
+
+/// The arguments of an attempt.
+struct Attempting<'a, S, O> {
+    plan: &'a Arc<Plan>,
+    subject: &'a S,
+    how: How,
+    observer: O,
+}
+
+impl<S: System, O: Observer<S::Process> + Send + 'static> InArena<S> for Attempting<'_, S, O> {
+    type Output = Attempt<O>;
+
+    fn work<A: Arena<S::Process>>(self) -> Result<Attempt<O>, SettingsError> {
+        let attempt = if self.how.is_apart() { attempt_apart::<S, A, O> } else { attempt_here::<S, A, O> };
+        attempt(self.plan, self.subject, self.how, self.observer)
     }
 }
 
 /// As [`attempt_here`], but on a fresh thread and with a time limit.
 fn attempt_apart<S, A, O>(plan: &Arc<Plan>, subject: &S, how: How, observer: O) -> Result<Attempt<O>, SettingsError>
 where
-    S: Subject,
-    A: Arena<Node<S::Machine>>,
-    O: Observer<Node<S::Machine>> + Send + 'static,
+    S: System,
+    A: Arena<S::Process>,
+    O: Observer<S::Process> + Send + 'static,
 {
     let (plan, subject) = (Arc::clone(plan), subject.clone());
     let ended = apart::apart(apart::LIMIT, move || {
@@ -318,9 +319,9 @@ where
 /// Runs to the end, or to a panic, on this thread.
 fn attempt_here<S, A, O>(plan: &Arc<Plan>, subject: &S, how: How, mut observer: O) -> Result<Attempt<O>, SettingsError>
 where
-    S: Subject,
-    A: Arena<Node<S::Machine>>,
-    O: Observer<Node<S::Machine>>,
+    S: System,
+    A: Arena<S::Process>,
+    O: Observer<S::Process>,
 {
     // A panic leaves the arena and the run half changed. Both are dropped unread.
     let caught = catch_unwind(AssertUnwindSafe(|| {
@@ -341,7 +342,7 @@ where
 }
 
 /// Runs a failing plan again to write its tape. Its last events end with the wrong answer or the excluded mark, if there is one.
-fn gather<S: Subject>(judged: &mut Judged, subject: &S, how: How, wrong_at_ns: Option<u64>) -> Result<(), SettingsError> {
+fn gather<S: System>(judged: &mut Judged, subject: &S, how: How, wrong_at_ns: Option<u64>) -> Result<(), SettingsError> {
     let mut recorder = Recorder::of(&judged.plan, wrong_at_ns);
     if let Some(violation) = judged.outcome.as_ref().and_then(|outcome| outcome.violation.clone()) {
         recorder = recorder.explaining(violation);
@@ -362,7 +363,7 @@ fn gather<S: Subject>(judged: &mut Judged, subject: &S, how: How, wrong_at_ns: O
 }
 
 /// Runs a plan once more and compares the results.
-fn again<S: Subject>(judged: &mut Judged, subject: &S, how: How) -> Result<(), SettingsError> {
+fn again<S: System>(judged: &mut Judged, subject: &S, how: How) -> Result<(), SettingsError> {
     let Attempt { came_to, cpu_ns_apart, .. } = attempt(&judged.plan, subject, how, ())?;
     judged.cpu_ns_apart += cpu_ns_apart;
     if came_to.is_alike(judged.outcome.as_ref()) { Ok(()) } else { compare(judged, subject, how) }
@@ -370,7 +371,7 @@ fn again<S: Subject>(judged: &mut Judged, subject: &S, how: How) -> Result<(), S
 
 /// Finds the place where two runs of a plan part, after they had different results. It runs the plan twice more, side
 /// by side. The difference replaces any other failure.
-fn compare<S: Subject>(judged: &mut Judged, subject: &S, how: How) -> Result<(), SettingsError> {
+fn compare<S: System>(judged: &mut Judged, subject: &S, how: How) -> Result<(), SettingsError> {
     // Two runs with their own threads cannot be driven step by step.
     let difference = if how.is_apart() {
         let (plan, subject) = (Arc::clone(&judged.plan), subject.clone());

@@ -12,14 +12,14 @@ use rustix::time::ClockId;
 
 use super::panics;
 use super::single::{How, Judged, Ran};
-use super::system::System;
+use super::system::AnySystem;
 pub use super::tally::{RUNS_FOR_MARKS, Tally, UNAVAILABLE_ONE_IN, Untried};
 use super::verdict::{Failure, Verdict};
 use crate::arena::ArenaKind;
 use crate::plan::draw::stems;
 use crate::run::settings::SettingsError;
 use crate::run::subject::{KvSubject, Subject};
-use crate::scenario::Scenario;
+use crate::scenario::{Capability, Scenario};
 
 /// The most searches for missing marks and cores, of [`RUNS_FOR_MARKS`] runs each.
 const SEARCHES_MAX: u64 = 4;
@@ -174,10 +174,11 @@ impl Sweep<'_> {
         &self,
         arena_of: &(dyn Fn(&Job) -> ArenaKind + Sync),
         sums: &Sums,
-        system: &dyn System,
+        system: &dyn AnySystem,
         listener: &dyn Listener,
     ) -> Result<(), (String, SettingsError)> {
         let (next, before) = (AtomicUsize::new(0), lock(&sums.0).ask(self.jobs.len()));
+        lock(&sums.0).cannot = system.cannot();
         let refused = Mutex::new(None);
         let work = || {
             while let Some((i, job)) = self.take(&next) {
@@ -219,14 +220,14 @@ impl Sweep<'_> {
     pub(crate) fn run_and_search(
         &self,
         sums: &Sums,
-        system: &dyn System,
+        system: &dyn AnySystem,
         listener: &dyn Listener,
     ) -> Result<(), (String, SettingsError)> {
         self.run_in_arenas(&|_| self.how.arena, sums, system, listener)?;
         self.search(sums, system, listener)
     }
 
-    fn search(&self, sums: &Sums, system: &dyn System, listener: &dyn Listener) -> Result<(), (String, SettingsError)> {
+    fn search(&self, sums: &Sums, system: &dyn AnySystem, listener: &dyn Listener) -> Result<(), (String, SettingsError)> {
         for search in 0..SEARCHES_MAX {
             let vacuous = lock(&sums.0).vacuous(self);
             let first = |scenario| {
@@ -257,7 +258,7 @@ impl Sweep<'_> {
     /// Runs a job. Returns the result and its CPU time.
     fn run_job(
         &self,
-        system: &dyn System,
+        system: &dyn AnySystem,
         job: &Job,
         arena: ArenaKind,
         listener: &dyn Listener,
@@ -285,6 +286,8 @@ struct Parts {
     tallies: Vec<Tally>,
     /// The marks of a user's system that were reached, each behind its scenario.
     own_marks: BTreeSet<(usize, String)>,
+    /// The capabilities that the system lacks.
+    cannot: Vec<Capability>,
     keeps_failures: bool,
     /// Failures by job.
     failed: BTreeMap<usize, Failed>,
@@ -332,7 +335,7 @@ impl Sums {
         let parts = std::mem::take(&mut *lock(&self.0));
         let mut tallies = parts.tallies.clone();
         for (at, (named, tally)) in sweep.scenarios.iter().zip(&mut tallies).enumerate() {
-            tally.close(&named.scenario, sweep.how.arena);
+            tally.close(&named.scenario, &[sweep.how.arena.cannot(), &parts.cannot].concat());
             if !parts.missed_own_marks(at, named).is_empty() {
                 tally.verdict = tally.verdict.map(|verdict| verdict.min(Verdict::Vacuous));
             }
@@ -358,7 +361,7 @@ impl Parts {
     fn vacuous(&self, sweep: &Sweep<'_>) -> Vec<usize> {
         let misses = |at: usize, (named, tally): (&Named, &Tally)| {
             let mut tally = tally.clone();
-            tally.close(&named.scenario, sweep.how.arena);
+            tally.close(&named.scenario, &[sweep.how.arena.cannot(), &self.cannot].concat());
             tally.proves_little(&named.scenario) || !self.missed_own_marks(at, named).is_empty()
         };
         let tallies = sweep.scenarios.iter().zip(&self.tallies).enumerate();

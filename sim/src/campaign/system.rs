@@ -1,20 +1,23 @@
 //! The system under test, as campaigns and records know it.
 //!
-//! The trait hides the type of the state machine, so that all code above it is compiled once.
+//! The trait hides the type of the system, so that all code above it is compiled once.
 
 use std::sync::Arc;
 
+use squall_checkers::violation::Property;
+
 use super::single::{How, Judged, Ran, judge_telling};
 use super::sweep::Named;
+use crate::arena::ArenaKind;
 use crate::plan::Plan;
 use crate::run::settings::SettingsError;
-use crate::run::subject::Subject;
 use crate::scenario::choices::Own;
-use crate::scenario::{Invalid, ScenarioError, Source};
+use crate::scenario::{Capability, Invalid, ScenarioError, Source};
+use crate::system::System;
 
 /// Turns scenarios into plans, and plans into verdicts.
 #[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only the command line reads files"))]
-pub(crate) trait System: Sync {
+pub(crate) trait AnySystem: Sync {
     /// Takes the fields that only this system knows out of a scenario's text. Lines and columns stay as they are.
     fn split(&self, source: &Source) -> Result<(String, Own), ScenarioError> {
         Ok((source.text.clone(), Own::default()))
@@ -30,12 +33,27 @@ pub(crate) trait System: Sync {
         Ok(())
     }
 
+    /// Returns whether its nodes are our engine. Only that one runs in the arena `madsim`, and has messages of known kinds.
+    fn is_engine(&self) -> bool {
+        true
+    }
+
+    /// The faults and conditions that it cannot meet in any arena.
+    fn cannot(&self) -> Vec<Capability> {
+        Vec::new()
+    }
+
+    /// The properties that are judged in an arena, and those that cannot be judged there.
+    fn properties(&self, arena: ArenaKind) -> (Vec<Property>, Vec<Property>) {
+        Property::judged_by(arena.provides())
+    }
+
     /// Runs a plan and judges it. It may call `failed` for a failure whose evidence is still being written.
     fn judge(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Judged)) -> Result<Ran, SettingsError>;
 }
 
 #[cfg(feature = "cli")]
-impl dyn System + '_ {
+impl dyn AnySystem + '_ {
     /// Reads a scenario.
     pub(crate) fn read(&self, source: &Source) -> Result<Named, ScenarioError> {
         let (text, own) = self.split(source)?;
@@ -45,7 +63,7 @@ impl dyn System + '_ {
     }
 }
 
-impl<S: Subject + Sync> System for S {
+impl<S: System + Sync> AnySystem for S {
     fn judge(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Judged)) -> Result<Ran, SettingsError> {
         judge_telling(plan, self, how, failed)
     }

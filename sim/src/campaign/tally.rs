@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::single::{Judged, Tried};
 use super::verdict::Verdict;
-use crate::arena::{ArenaKind, Traffic};
+use crate::arena::Traffic;
 use crate::scenario::{Capability, Family, Fault, Mark, Scenario, What, When};
 
 /// The fewest runs that can show that a mark never comes up.
@@ -86,7 +86,7 @@ pub enum Untried {
     Forbidden,
     /// Swarm or its own chance left it out of nearly every plan.
     SwitchedOff,
-    /// The arena cannot do it.
+    /// The arena or the system cannot do it.
     Inexpressible,
     /// It is an operator's order, and was refused each time.
     Refused,
@@ -165,15 +165,15 @@ impl Tally {
     }
 
     /// Completes the verdict after enough runs. A listed mark that never came up is a failure, and so are too
-    /// many runs without a core.
-    pub(super) fn close(&mut self, scenario: &Scenario, arena: ArenaKind) {
+    /// many runs without a core. `cannot` has the capabilities that the arena or the system lacks.
+    pub(super) fn close(&mut self, scenario: &Scenario, cannot: &[Capability]) {
         let faults = scenario.faults.iter().zip(&self.attempts).enumerate();
         self.untried =
-            faults.filter_map(|(place, (fault, attempts))| Some((place, why(scenario, fault, *attempts, arena)?))).collect();
+            faults.filter_map(|(place, (fault, attempts))| Some((place, why(scenario, fault, *attempts, cannot)?))).collect();
         let asked = scenario.asks_for();
-        let possible = scenario.asks_where(arena.cannot());
+        let possible = scenario.asks_where(cannot);
         // Faults that never begin need other capabilities, too. These are out of reach if no other fault asks for them.
-        let cannot: Vec<Capability> = arena.cannot().iter().chain(asked.difference(&possible)).copied().collect();
+        let cannot: Vec<Capability> = cannot.iter().chain(asked.difference(&possible)).copied().collect();
         let out_of_reach = |mark: &Mark| is_out_of_reach(*mark, &asked, &cannot);
         self.excused = scenario.sometimes.iter().copied().filter(out_of_reach).collect();
         if self.proves_little(scenario) {
@@ -220,13 +220,13 @@ impl Tally {
 }
 
 /// The reason why a fault took effect in no run. `None` if it did, or if the scenario is about its refusal.
-fn why(scenario: &Scenario, fault: &Fault, attempts: Attempts, arena: ArenaKind) -> Option<Untried> {
+fn why(scenario: &Scenario, fault: &Fault, attempts: Attempts, cannot: &[Capability]) -> Option<Untried> {
     let is_optional = scenario.swarm || fault.chance_ppm.is_some();
-    let cannot_begin = matches!(fault.when, When::DiskOp { .. }) && arena.cannot().contains(&Capability::DiskOps);
+    let cannot_begin = matches!(fault.when, When::DiskOp { .. }) && cannot.contains(&Capability::DiskOps);
     match attempts {
         Attempts { took_effect: 1.., .. } => None,
         Attempts { planned: 0..PLANNED_MIN, .. } if is_optional => Some(Untried::SwitchedOff),
-        _ if cannot_begin || fault.what.asks_for().iter().all(|capability| arena.cannot().contains(capability)) => {
+        _ if cannot_begin || fault.what.asks_for().iter().all(|capability| cannot.contains(capability)) => {
             Some(Untried::Inexpressible)
         }
         Attempts { began: 1.., .. } if fault.what.family() == Family::Operator => {
@@ -267,7 +267,7 @@ mod tests {
         let why = |scenario: &Scenario, planned, began, took_effect| {
             let attempts = vec![Attempts { planned, began, took_effect }];
             let mut tally = Tally { runs: 20, verdict: Some(Verdict::Pass), attempts, ..Tally::default() };
-            tally.close(scenario, ArenaKind::World);
+            tally.close(scenario, &[]);
             tally.be_strict();
             (tally.untried.get(&0).map(|why| why.name()), tally.verdict == Some(Verdict::Vacuous))
         };
@@ -302,7 +302,7 @@ mod tests {
         let text = r#"Scenario(nodes: 3, safety: "1s", clients: [Kv()], sometimes: ["message_lost", "busy"])"#;
         let scenario = Scenario::parse("brief.ron", text).expect("a valid scenario");
         let mut tally = ran(&[("kill", 3)], &[("link", 4), ("kill", 1), ("loss", 20)]);
-        tally.close(&scenario, ArenaKind::World);
+        tally.close(&scenario, &[]);
         assert_eq!((tally.missing(&scenario), tally.verdict), (vec![Mark::MessageLost, Mark::Busy], Some(Verdict::Vacuous)));
         let mut tally = ran(&[("kill", 3)], &[("link", 4), ("kill", 1), ("loss", 20)]);
         tally.excused = vec![Mark::MessageLost];

@@ -6,6 +6,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser as _};
 use clap::{Args, Parser, Subcommand};
 use squall_checkers::format::{self, Format, UnknownModel};
 
+use super::program::program;
 use super::trace::Filter;
 use crate::arena::ArenaKind;
 use crate::campaign::crashpoints::Point;
@@ -148,7 +149,7 @@ pub(super) struct Replay {
     #[arg(long, value_name = "A-B", value_parser = link)]
     pub link: Vec<[u64; 2]>,
     /// Print only events of this kind. May be repeated. Implies --trace.
-    #[arg(long, value_name = "KIND", value_parser = PossibleValuesParser::new(Filter::kinds()))]
+    #[arg(long, value_name = "KIND", value_parser = kinds())]
     pub kind: Vec<String>,
     /// Leave out requests and answers of clients. Implies --trace.
     #[arg(long)]
@@ -283,8 +284,15 @@ pub(super) struct Hunt {
 }
 
 pub(super) fn arenas() -> impl clap::builder::TypedValueParser<Value = ArenaKind> {
-    let names = PossibleValuesParser::new(ArenaKind::ALL.map(ArenaKind::name));
+    let has = |arena: &ArenaKind| *arena == ArenaKind::World || program().system().is_engine();
+    let names = PossibleValuesParser::new(ArenaKind::ALL.into_iter().filter(has).map(ArenaKind::name));
     names.try_map(|name| ArenaKind::from_name(&name).ok_or("an arena without a name"))
+}
+
+/// The kinds of events. Those of a protocol's messages are known only when they are sent.
+fn kinds() -> clap::builder::ValueParser {
+    let is_known = program().system().is_engine();
+    if is_known { PossibleValuesParser::new(Filter::kinds()).into() } else { clap::builder::ValueParser::string() }
 }
 
 /// The names of models. Names of transactional models are known too, so that the refusal can name another checker.

@@ -11,15 +11,16 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 
-use super::Refused;
 use super::program::program;
 use super::shell::{command, quoted};
+use super::{Refused, brief};
 use crate::campaign::cause::cause;
 use crate::campaign::single::Judged;
 use crate::campaign::sweep::Job;
 use crate::campaign::verdict::Verdict;
 use crate::seeds::folder;
 use crate::seeds::record::Record;
+use crate::system::check_of;
 
 /// The folder for records, if `--out` is not given.
 pub(crate) const OUT: &str = "seeds";
@@ -35,6 +36,9 @@ pub(super) struct FailureJson {
     pub name: String,
     pub seed: u64,
     pub property: &'static str,
+    /// The check that has found it. A panic, for example, needs none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub check: Option<String>,
     pub seed_file: Option<String>,
     pub replay: String,
     /// The reason why the record could not be written.
@@ -194,7 +198,8 @@ impl Failures {
         };
         let seed_file = file.map(|file| file.display().to_string());
         parts.keep_first(cause, place, seed_file.as_ref(), || describe(judged, &replay));
-        parts.told.insert(place, FailureJson { name, seed, property, seed_file, replay, record_error: error });
+        let check = check_of(&failure.message).map(|(check, _)| check.to_owned());
+        parts.told.insert(place, FailureJson { name, seed, property, check, seed_file, replay, record_error: error });
         Some(line)
     }
 }
@@ -240,17 +245,15 @@ pub(crate) fn write(record: &Record, folder: &Path) -> Result<PathBuf, String> {
 pub(crate) fn describe(judged: &Judged, replay: &str) -> String {
     let Some(failure) = &judged.failure else { return String::new() };
     let (name, property) = (&judged.plan.scenario, failure.property.name());
-    let mut out = format!("{name} seed {}: {property} is violated\n  {}\n", judged.plan.seed, failure.message);
-    // Writing into a string cannot fail.
-    let _ = writeln!(out, "  drawn: {}", judged.plan.summary());
-    for line in &failure.evidence {
-        let _ = writeln!(out, "  because of {line}");
-    }
-    let last = &judged.last_events;
-    out += if last.is_empty() { "" } else { "  last events:\n" };
-    for line in &last[last.len().saturating_sub(10)..] {
-        let _ = writeln!(out, "    {line}");
-    }
-    let _ = writeln!(out, "  beside another build: {replay} --against BINARY\n  again: {replay}");
-    out
+    let head = format!("{name} seed {}: {property} is violated", judged.plan.seed);
+    let story = brief::times(&format!("  {}\n  drawn: {}\n{}", failure.message, judged.plan.summary(), evidence(judged)));
+    format!("{head}\n{story}  beside another build: {replay} --against BINARY\n  again: {replay}\n")
+}
+
+/// The events that have led to a failure, and the last ones of its run.
+pub(super) fn evidence(Judged { failure, last_events, .. }: &Judged) -> String {
+    let because = failure.iter().flat_map(|failure| &failure.evidence).map(|line| format!("  because of {line}\n"));
+    let title = (!last_events.is_empty()).then(|| "  last events:\n".to_owned());
+    let last = last_events[last_events.len().saturating_sub(10)..].iter().map(|line| format!("    {line}\n"));
+    because.chain(title).chain(last).collect()
 }

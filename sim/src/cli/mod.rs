@@ -8,6 +8,7 @@
 mod printing;
 
 mod arguments;
+mod brief;
 #[cfg(feature = "mutants")]
 mod bugs;
 mod campaign;

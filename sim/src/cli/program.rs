@@ -8,14 +8,15 @@ use super::Refused;
 use super::trace::Tracer;
 use crate::campaign::crashpoints::{Part, Walk, walk};
 use crate::campaign::single::{How, watch};
-use crate::campaign::system::System;
+use crate::campaign::system::AnySystem;
 use crate::plan::Plan;
 use crate::run::record::state_at::{Glance, StateAt, StepCount};
 use crate::run::settings::SettingsError;
-use crate::run::subject::{KvSubject, Subject};
+use crate::run::subject::KvSubject;
 use crate::scenario::error::read_file;
 use crate::scenario::{self, ScenarioError, Source};
 use crate::seeds::record::Record;
+use crate::system::System;
 
 /// The argument in front of a command in a user's test target. Without it, arguments choose tests.
 pub(crate) const PREFIX: &str = "squall";
@@ -26,7 +27,7 @@ static PROGRAM: OnceLock<Program> = OnceLock::new();
 pub(crate) struct Program {
     /// The name of a user's system; `None` in `squall` itself.
     pub name: Option<String>,
-    pub system: Box<dyn System + Send>,
+    pub system: Box<dyn AnySystem + Send>,
     pub inspector: Box<dyn Inspector>,
     /// Finds the scenarios that run if a command names none.
     pub scenarios: Box<dyn Fn() -> Result<Vec<Source>, ScenarioError> + Send + Sync>,
@@ -39,7 +40,7 @@ impl Program {
         PROGRAM.get_or_init(|| self);
     }
 
-    pub fn system(&self) -> &dyn System {
+    pub fn system(&self) -> &dyn AnySystem {
         &*self.system
     }
 
@@ -57,6 +58,11 @@ impl Program {
         let record = Record::parse_of(self.name.as_deref(), file, text)?;
         self.system.admit(&record.plan).map_err(|invalid| ScenarioError::locate(file, text, &invalid.within("plan")))?;
         Ok(record)
+    }
+
+    /// The one to blame for a fault that was left out: a user's protocol, or else the arena.
+    pub fn lacking(&self, arena: &str) -> String {
+        self.name.as_deref().filter(|_| !self.system.is_engine()).unwrap_or(arena).to_owned()
     }
 
     /// Describes a panic outside of a run.
@@ -94,7 +100,7 @@ pub(crate) trait Inspector: Send + Sync {
     fn walk(&self, plan: &Arc<Plan>, how: How, part: Part, told: &mut dyn FnMut(u64, &Walk)) -> Result<Walk, SettingsError>;
 }
 
-impl<S: Subject + Sync> Inspector for S {
+impl<S: System + Sync> Inspector for S {
     fn trace(&self, plan: &Arc<Plan>, how: How, tracer: AnyTracer) -> Result<Option<AnyTracer>, Refused> {
         Ok(watch(plan, self, how, tracer)?)
     }

@@ -186,14 +186,14 @@ fn trace(
 }
 
 fn show(replayed: &Replayed) {
-    let Judged { plan, failure, outcome, last_events, .. } = &replayed.judged;
+    let Judged { plan, failure, outcome, .. } = &replayed.judged;
     if replayed.edited {
         eprintln!("the plan is not the one that was recorded: it is run as it stands now");
     }
     if let Some(bug) = &replayed.bug {
         eprintln!("the mutant {bug} is active");
     }
-    eprintln!("{} seed {}: {}", plan.scenario, plan.seed, plan.summary());
+    eprintln!("{} seed {}: {}", plan.scenario, plan.seed, super::brief::times(&plan.summary()));
     if let Some(outcome) = outcome {
         let same = match replayed.same_hash {
             Some(true) => ", as recorded",
@@ -203,7 +203,7 @@ fn show(replayed: &Replayed) {
         eprintln!("trace hash {}{same}; {} events, {} operations", hex(outcome.hash), outcome.events, outcome.operations);
         if !outcome.inexpressible.is_empty() {
             let ignored: Vec<&str> = outcome.inexpressible.keys().copied().collect();
-            eprintln!("the arena {} cannot do: {}", replayed.judged.arena, ignored.join(", "));
+            eprintln!("{} cannot do: {}", program().lacking(&format!("the arena {}", replayed.judged.arena)), ignored.join(", "));
         }
         if outcome.marks.contains_key(&Mark::OlderReleaseLeftBehind) {
             eprintln!("{}", Mark::OlderReleaseLeftBehind.describe());
@@ -215,14 +215,9 @@ fn show(replayed: &Replayed) {
     match failure {
         None => eprintln!("{}", replayed.judged.verdict().name()),
         Some(failure) => {
-            eprintln!("{} is violated: {}", failure.property, failure.message);
-            for line in &failure.evidence {
-                eprintln!("  because of {line}");
-            }
-            eprintln!("  last events:");
-            for line in &last_events[last_events.len().saturating_sub(10)..] {
-                eprintln!("    {line}");
-            }
+            let story =
+                format!("{} is violated: {}\n{}", failure.property, failure.message, super::failures::evidence(&replayed.judged));
+            eprint!("{}", super::brief::times(&story));
         }
     }
 }

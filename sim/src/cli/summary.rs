@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use super::output::{CheckersJson, traffic};
+use super::program::program;
 use super::shown;
 use crate::arena::{ArenaKind, Traffic};
 use crate::campaign::sweep::{Named, RUNS_FOR_MARKS, Report, Tally, Untried};
@@ -28,7 +29,18 @@ pub(super) fn whole(scenarios: &[Named], report: &Report, is_verbose: bool) -> S
     let ran = Vec::from_iter(report.tallies.iter().filter(|tally| tally.runs > 0));
     let passed = ran.iter().filter(|tally| tally.verdict.is_none_or(|verdict| verdict.code() == 0)).count();
     let sentence = format!("{passed} of {} scenarios passed. --verbose shows each one, with its marks and notes.\n", ran.len());
-    table(by_folder(scenarios, report), report) + &arena(&[], report) + &sentence
+    table(by_folder(scenarios, report), report) + &arena(&[], report) + &left_out(report) + &sentence
+}
+
+/// The faults and settings that a user's protocol cannot meet, over all scenarios.
+fn left_out(report: &Report) -> String {
+    let mut counts = BTreeMap::<_, u64>::new();
+    for (what, count) in report.tallies.iter().flat_map(|tally| &tally.inexpressible).filter(|_| !program().system().is_engine())
+    {
+        *counts.entry(what).or_default() += count;
+    }
+    let all = Vec::from_iter(counts.iter().map(|(what, count)| format!("{what} {count}"))).join(", ");
+    if all.is_empty() { all } else { format!("{} cannot do: {all}\n", program().lacking("")) }
 }
 
 /// A row of the table.
@@ -150,7 +162,12 @@ fn arena(scenarios: &[Named], report: &Report) -> String {
     for (named, tally) in scenarios.iter().zip(&report.tallies) {
         if !tally.inexpressible.is_empty() {
             let what: Vec<_> = tally.inexpressible.iter().map(|(what, count)| format!("{what} {count}")).collect();
-            out += &format!("{} asked for what {} cannot do: {}\n", shown::name(&named.name), report.arena, what.join(", "));
+            out += &format!(
+                "{} asked for what {} cannot do: {}\n",
+                shown::name(&named.name),
+                program().lacking(report.arena.name()),
+                what.join(", ")
+            );
         }
         if let Some(runs) = tally.marks.get(&Mark::OlderReleaseLeftBehind).filter(|runs| **runs > 0) {
             out += &format!("{}: {} (runs: {runs})\n", shown::name(&named.name), Mark::OlderReleaseLeftBehind.describe());

@@ -2,15 +2,15 @@
 
 use std::io::{self, IsTerminal as _, Write};
 
-use squall_raft::applier::StateMachine;
-use squall_raft::message::Body;
-use squall_raft::node::Node;
+use squall_raft::process::Label as _;
 use tracing_subscriber::EnvFilter;
 
 use crate::plan::Plan;
 use crate::run::record::causes::{Causes, with_causes};
 use crate::run::record::state_at::StateAt;
 use crate::run::text::{Clients, Seconds};
+use crate::scenario::MessageKind;
+use crate::system::Described;
 use crate::world::{Observer, WorldEvent};
 
 /// Sends `tracing` to standard error if `RUST_LOG` is set. Wall time is left out, because events carry virtual time.
@@ -47,7 +47,7 @@ pub(super) struct Filter {
 impl Filter {
     /// The names of all kinds.
     pub fn kinds() -> impl Iterator<Item = &'static str> {
-        Body::KINDS.iter().copied().chain(KINDS)
+        MessageKind::all().map(MessageKind::name).chain(KINDS)
     }
 
     /// True if it leaves something out.
@@ -55,7 +55,7 @@ impl Filter {
         !(self.nodes.is_empty() && self.links.is_empty() && self.kinds.is_empty()) || self.no_clients
     }
 
-    fn shows<S: StateMachine>(&self, event: &WorldEvent<'_, Node<S>>) -> bool {
+    fn shows<P: Described>(&self, event: &WorldEvent<'_, P>) -> bool {
         let (ends, kind) = about(event);
         let has_place = self.nodes.is_empty() && self.links.is_empty()
             || self.nodes.iter().any(|node| ends.contains(&Some(*node)))
@@ -67,11 +67,11 @@ impl Filter {
 }
 
 /// The nodes that an event is about, and its kind. A message is about both of its ends.
-fn about<S: StateMachine>(event: &WorldEvent<'_, Node<S>>) -> ([Option<u64>; 2], &'static str) {
+fn about<P: Described>(event: &WorldEvent<'_, P>) -> ([Option<u64>; 2], &'static str) {
     let (one, other, kind) = match event {
         WorldEvent::Sent { from, to, message, .. }
         | WorldEvent::Delivered { from, to, message, .. }
-        | WorldEvent::Dropped { from, to, message, .. } => (Some(from), Some(to), message.body.kind()),
+        | WorldEvent::Dropped { from, to, message, .. } => (Some(from), Some(to), message.label().kind),
         WorldEvent::DiskStarted { node, .. }
         | WorldEvent::DiskDone { node, .. }
         | WorldEvent::DiskTouched { node, .. }
@@ -160,8 +160,8 @@ impl<W: Write> Tracer<W> {
     }
 }
 
-impl<W: Write, S: StateMachine> Observer<Node<S>> for Tracer<W> {
-    fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, Node<S>>) {
+impl<W: Write, P: Described> Observer<P> for Tracer<W> {
+    fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, P>) {
         let because = self.causes.follow(at_ns, number, &event);
         if let Some(state) = self.state.take_if(|state| state.event < number) {
             self.write(state);
@@ -170,12 +170,12 @@ impl<W: Write, S: StateMachine> Observer<Node<S>> for Tracer<W> {
             return;
         }
         if let WorldEvent::Observed { node, observation } = event {
-            tracing::debug!(target: "squall", at = %Seconds(at_ns), node = node.0, "{observation}");
+            tracing::debug!(target: "squall", at = %Seconds(at_ns), node = node.0, "{}", P::observation(observation));
         }
         if self.failed.is_none()
             && self.out.is_some()
             && self.filter.shows(&event)
-            && let Some(line) = self.clients.line(at_ns, number, &event)
+            && let Some(line) = self.clients.line_of(at_ns, number, &event)
         {
             self.write(with_causes(line, because));
         }

@@ -1,4 +1,4 @@
-//! Puts a user's state machine under the storm, in one test target.
+//! Puts a user's state machine or protocol under the storm, in one test target.
 //!
 //! Only [`typed`] and [`draw`] are compiled for the user's types. Everything else sees trait objects, so an edit of the state
 //! machine does not compile the simulator again.
@@ -6,7 +6,9 @@
 //! Read next: [`system`], which runs the state machine; [`trials`], the tests.
 
 mod draw;
+pub(crate) mod guard;
 mod operations;
+pub(crate) mod protocol;
 mod replica;
 mod system;
 mod trials;

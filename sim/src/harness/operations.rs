@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::draw::Draw;
-use super::replica::Guard;
+use super::guard::Guard;
 use super::typed::Code;
 use crate::entropy::{Entropy, Owner};
 use crate::plan::{Op, Operation, Plan, Value};
@@ -50,61 +50,6 @@ impl Operations {
         Ok(Self(operations))
     }
 
-    /// Takes `operations` and the user's marks out of a scenario's text.
-    pub fn split(&self, source: &Source, marks: &[&str]) -> Result<(String, Own), ScenarioError> {
-        let whole = without_bom(&source.text);
-        let text = Text::new(whole);
-        let (tokens, mut own, mut taken) = (text.tokens(), Own::default(), Vec::new());
-        let refuse = |at: usize, expected: String| {
-            let token = tokens.get(at).or(tokens.last()).copied().expect("the field was found");
-            ScenarioError::at(&source.file, &text, token.start, format!("`{}`", text.show(token)), expected)
-        };
-        if let Some(field) = text.field("operations") {
-            let (open, names) = (field.start + 2, || self.0.iter().map(|(name, _)| name.as_str()));
-            let example = format!("weights such as ({}: 3)", names().next().unwrap_or_default());
-            if !matches!(text.punct(open), Some('(' | '{')) {
-                return Err(refuse(open, example));
-            }
-            for item in text.items(open) {
-                let name = text.says(tokens[item.start]).trim_matches('"');
-                if !names().any(|known| known == name) {
-                    let all = Vec::from_iter(names()).join(", ");
-                    return Err(refuse(item.start, format!("one of the operations {all}{}", suggest(name, names()))));
-                }
-                let is_pair = item.len() == 3 && text.punct(item.start + 1) == Some(':');
-                let weight = is_pair.then(|| ron::from_str(text.says(tokens[item.end - 1])).ok()).flatten();
-                let weight = weight.filter(|weight| *weight <= WEIGHT_MAX).ok_or_else(|| {
-                    refuse((item.start + 2).min(item.end - 1), format!("a weight from 0 to {WEIGHT_MAX}, as in `{name}: 3`"))
-                })?;
-                if own.weights.insert(name.to_owned(), weight).is_some() {
-                    return Err(refuse(item.start, "each operation once".to_owned()));
-                }
-            }
-            if own.weights.values().all(|weight| *weight == 0) {
-                return Err(refuse(open, example));
-            }
-            taken.push(text.with_comma(field));
-        }
-        if let Some(field) = text.field("sometimes").filter(|field| text.punct(field.start + 2) == Some('[')) {
-            // The marks of a bundled scenario are tuned to the key-value store, so another system may miss them.
-            if BUNDLED.iter().any(|(_, bundled)| *bundled == source.text) {
-                return Ok((blanked(whole, &[text.with_comma(field)]), own));
-            }
-            for item in text.items(field.start + 2).into_iter().filter(|item| item.len() == 1) {
-                let said = text.says(tokens[item.start]);
-                let name = ron::from_str::<String>(said).unwrap_or_default();
-                let hint = suggest(&name, marks.iter().copied());
-                if marks.contains(&&*name) {
-                    own.marks.push(name);
-                    taken.push(text.with_comma(item));
-                } else if tokens[item.start].kind == Kind::Text && !marks.is_empty() && ron::from_str::<Mark>(said).is_err() {
-                    return Err(refuse(item.start, format!("a mark of the engine, or one of {}{hint}", marks.join(", "))));
-                }
-            }
-        }
-        Ok((blanked(whole, &taken), own))
-    }
-
     /// Replaces the operations of a plan. Without weights, a planned read becomes a query, and a planned write becomes a command.
     pub fn fill(&self, plan: &mut Plan, weights: &BTreeMap<String, u64>, code: &dyn Code, guard: &Guard) {
         let has_queries = self.0.iter().any(|(_, is_query)| *is_query);
@@ -128,6 +73,61 @@ impl Operations {
             }
         }
     }
+}
+
+/// Takes `operations` and the user's marks out of a scenario's text. A protocol has no operations of its own.
+pub(super) fn split(source: &Source, operations: Option<&Operations>, marks: &[&str]) -> Result<(String, Own), ScenarioError> {
+    let whole = without_bom(&source.text);
+    let text = Text::new(whole);
+    let (tokens, mut own, mut taken) = (text.tokens(), Own::default(), Vec::new());
+    let refuse = |at: usize, expected: String| {
+        let token = tokens.get(at).or(tokens.last()).copied().expect("the field was found");
+        ScenarioError::at(&source.file, &text, token.start, format!("`{}`", text.show(token)), expected)
+    };
+    if let Some((field, operations)) = text.field("operations").zip(operations) {
+        let (open, names) = (field.start + 2, || operations.0.iter().map(|(name, _)| name.as_str()));
+        let example = format!("weights such as ({}: 3)", names().next().unwrap_or_default());
+        if !matches!(text.punct(open), Some('(' | '{')) {
+            return Err(refuse(open, example));
+        }
+        for item in text.items(open) {
+            let name = text.says(tokens[item.start]).trim_matches('"');
+            if !names().any(|known| known == name) {
+                let all = Vec::from_iter(names()).join(", ");
+                return Err(refuse(item.start, format!("one of the operations {all}{}", suggest(name, names()))));
+            }
+            let is_pair = item.len() == 3 && text.punct(item.start + 1) == Some(':');
+            let weight = is_pair.then(|| ron::from_str(text.says(tokens[item.end - 1])).ok()).flatten();
+            let weight = weight.filter(|weight| *weight <= WEIGHT_MAX).ok_or_else(|| {
+                refuse((item.start + 2).min(item.end - 1), format!("a weight from 0 to {WEIGHT_MAX}, as in `{name}: 3`"))
+            })?;
+            if own.weights.insert(name.to_owned(), weight).is_some() {
+                return Err(refuse(item.start, "each operation once".to_owned()));
+            }
+        }
+        if own.weights.values().all(|weight| *weight == 0) {
+            return Err(refuse(open, example));
+        }
+        taken.push(text.with_comma(field));
+    }
+    if let Some(field) = text.field("sometimes").filter(|field| text.punct(field.start + 2) == Some('[')) {
+        // The marks of a bundled scenario are tuned to the key-value store, so another system may miss them.
+        if BUNDLED.iter().any(|(_, bundled)| *bundled == source.text) {
+            return Ok((blanked(whole, &[text.with_comma(field)]), own));
+        }
+        for item in text.items(field.start + 2).into_iter().filter(|item| item.len() == 1) {
+            let said = text.says(tokens[item.start]);
+            let name = ron::from_str::<String>(said).unwrap_or_default();
+            let hint = suggest(&name, marks.iter().copied());
+            if marks.contains(&&*name) {
+                own.marks.push(name);
+                taken.push(text.with_comma(item));
+            } else if tokens[item.start].kind == Kind::Text && !marks.is_empty() && ron::from_str::<Mark>(said).is_err() {
+                return Err(refuse(item.start, format!("a mark of the engine, or one of {}{hint}", marks.join(", "))));
+            }
+        }
+    }
+    Ok((blanked(whole, &taken), own))
 }
 
 /// The text of a planned command.

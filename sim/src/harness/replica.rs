@@ -1,48 +1,17 @@
-//! A user's state machine in a node, and the guard that names its panics and its endless loops.
+//! A user's state machine in a node.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use squall_raft::Applying;
 use squall_raft::applier::StateMachine;
 use squall_raft::applier::snapshot::{Part, RestoreError};
 
+use super::guard::Guard;
 use super::typed::place;
 use crate::campaign::panics;
 
 const MILLION: u64 = 1_000_000;
-
-/// Follows the calls into the user's code during the runs of one seed.
-pub(super) struct Guard {
-    pub name: String,
-    present: Mutex<Calls>,
-}
-
-/// The number of calls so far, and the one that has not returned.
-pub(super) type Calls = (u64, Option<&'static str>);
-
-impl Guard {
-    pub fn new(name: &str) -> Arc<Self> {
-        Arc::new(Self { name: name.to_owned(), present: Mutex::default() })
-    }
-
-    pub fn calls(&self) -> Calls {
-        *self.present.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Calls the user's code. `what` completes the sentence "it panics ...".
-    pub fn call<T>(&self, what: &'static str, call: impl FnOnce() -> T) -> T {
-        let note = |what| {
-            let calls = &mut *self.present.lock().unwrap_or_else(PoisonError::into_inner);
-            *calls = (calls.0 + 1, what);
-        };
-        note(Some(what));
-        let returned = catch_unwind(AssertUnwindSafe(call));
-        note(None);
-        returned.unwrap_or_else(|_| panics::raise(format!("{} panics {what}: {}", self.name, panics::take())))
-    }
-}
 
 /// The methods of a [`StateMachine`] that a typed one implements, as a trait object.
 pub(super) trait Erased: Send {

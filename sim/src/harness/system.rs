@@ -3,32 +3,27 @@
 //! Not here: the user's types ([`super::typed`]), and the choice of commands ([`super::operations`]).
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use squall_checkers::history::Outcome;
 use squall_checkers::model::Model;
 use squall_checkers::violation::{Property, Violation};
 
+use super::guard::Guard;
 use super::operations::{self, Operations};
-use super::replica::{Guard, Replica};
+use super::replica::Replica;
 use super::typed::Code;
-use crate::campaign::apart::{self, Ended};
-use crate::campaign::panics;
-use crate::campaign::single::{How, Judged, Ran, judge_telling};
-use crate::campaign::sweep::{Named, cpu_ns};
-use crate::campaign::system::System;
+use crate::campaign::single::{How, Judged, Ran};
+use crate::campaign::sweep::Named;
+use crate::campaign::system::AnySystem;
+use crate::campaign::verdict::Failure;
 use crate::plan::{Operation, Plan};
 use crate::run::clients::log_order::{LogJudge, Placed, Wrong};
 use crate::run::settings::SettingsError;
 use crate::run::subject::{Ask, Subject};
 use crate::scenario::choices::Own;
 use crate::scenario::{Invalid, ScenarioError, Source};
-
-/// A call into the user's code is taken for an endless loop after this time, or at most twice as much.
-const CALL_LIMIT: Duration = Duration::from_secs(5);
 
 pub(super) struct OwnSystem {
     name: String,
@@ -43,35 +38,21 @@ impl OwnSystem {
 
     /// A subject for the runs of one seed.
     pub fn subject(&self) -> OwnSubject {
-        OwnSubject { code: Arc::clone(&self.code), guard: Guard::new(&self.name), marks: Arc::default() }
-    }
-
-    /// The likely cause in the user's code, for failures that the engine does not have with a sound state machine.
-    fn suspicion(&self, property: Property, message: &str) -> Option<String> {
-        let name = &self.name;
-        match property {
-            Property::Nondeterminism => Some(format!(
-                "look at {name}: it must use no clock, no randomness, no global state, and no `HashMap` or `HashSet`"
-            )),
-            Property::StateMachineSafety if !message.contains("the invariant") => {
-                Some(format!("look at {name}: replicas differ if a snapshot loses a part of the state, as with `#[serde(skip)]`"))
-            }
-            _ => None,
-        }
+        OwnSubject { code: Arc::clone(&self.code), guard: Guard::new(&self.name) }
     }
 }
 
-impl System for OwnSystem {
+impl AnySystem for OwnSystem {
     fn split(&self, source: &Source) -> Result<(String, Own), ScenarioError> {
-        self.operations.split(source, &self.code.marks())
+        operations::split(source, Some(&self.operations), &self.code.marks())
     }
 
     fn plan(&self, named: &Named, seed: u64) -> Plan {
         let mut plan = Plan::draw(&named.name, &named.scenario, seed);
         // That client does not tell the session of a command, so a command without an answer could not be found in the log.
         plan.engine.cluster_clients = false;
-        // A typed state machine is no database, and drills test only the engine.
-        (plan.engine.database, plan.engine.disk_drills) = (false, false);
+        // A typed state machine is no database.
+        plan.engine.database = false;
         self.operations.fill(&mut plan, &named.scenario.disk.choices.own.weights, &*self.code, &Guard::new(&self.name));
         plan
     }
@@ -82,25 +63,14 @@ impl System for OwnSystem {
 
     fn judge(&self, plan: Arc<Plan>, how: How, _: &dyn Fn(&Judged)) -> Result<Ran, SettingsError> {
         let subject = self.subject();
-        let (its_plan, its_subject) = (Arc::clone(&plan), subject.clone());
-        let work = move || Ok::<_, SettingsError>((judge_telling(its_plan, &its_subject, how, &|_| ())?, cpu_ns()));
-        let mut before = subject.guard.calls();
-        let hangs = || std::mem::replace(&mut before, subject.guard.calls()) == before && before.1.is_some();
-        let (mut ran, cpu_ns) = match apart::until(CALL_LIMIT, hangs, work) {
-            Ended::Done(ended) => ended?,
-            Ended::Vanished => panics::raise("the thread of the run ended without a result".to_owned()),
-            Ended::Left => {
-                let (what, seconds) = (before.1.unwrap_or_default(), CALL_LIMIT.as_secs());
-                let message = format!("{} hangs {what}: a call has not returned after {seconds} s", self.name);
-                return Ok(Ran::left(plan, how, &Violation::new(Property::Stuck, message)));
-            }
+        let mut ran = Arc::clone(&subject.guard).judge(plan, subject, how)?;
+        // The engine does not have this failure with a sound state machine.
+        let differs = |failure: &&mut Failure| {
+            failure.property == Property::StateMachineSafety && !failure.message.contains("the invariant")
         };
-        ran.judged.cpu_ns_apart += cpu_ns;
-        ran.own_marks = std::mem::take(&mut subject.marks.lock().unwrap_or_else(PoisonError::into_inner));
-        if let Some(failure) = &mut ran.judged.failure
-            && let Some(suspicion) = self.suspicion(failure.property, &failure.message)
-        {
-            failure.message = format!("{}; {suspicion}", failure.message);
+        if let Some(failure) = ran.judged.failure.as_mut().filter(differs) {
+            let cause = "replicas differ if a snapshot loses a part of the state, as with `#[serde(skip)]`";
+            failure.message = format!("{}; look at {}: {cause}", failure.message, self.name);
         }
         Ok(ran)
     }
@@ -111,8 +81,6 @@ impl System for OwnSystem {
 pub(super) struct OwnSubject {
     code: Arc<dyn Code>,
     guard: Arc<Guard>,
-    /// The user's marks that a run has reached.
-    marks: Arc<Mutex<BTreeSet<String>>>,
 }
 
 impl Subject for OwnSubject {
@@ -146,10 +114,6 @@ impl Subject for OwnSubject {
         None
     }
 
-    fn has_drills(&self) -> bool {
-        false
-    }
-
     fn log_judge(&self) -> Option<&dyn LogJudge<Texts>> {
         Some(self)
     }
@@ -159,7 +123,7 @@ impl LogJudge<Texts> for OwnSubject {
     fn judge(&self, log: &[Placed<'_, Texts>]) -> Result<(), Wrong> {
         const WHAT: &str = "in its model, an invariant or a mark";
         let mut reference = self.guard.call(WHAT, || self.code.fresh());
-        let marks = &mut *self.marks.lock().unwrap_or_else(PoisonError::into_inner);
+        let marks = &mut *self.guard.marks();
         for (at, Placed { index, is_read, operation }) in log.iter().enumerate() {
             let (command, entry) = (&operation.input.0, (!is_read).then_some(*index));
             let answer = if let Outcome::Ok(answer) = &operation.outcome { Some(answer.as_str()) } else { None };

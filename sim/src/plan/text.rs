@@ -61,19 +61,18 @@ impl Plan {
         written::by_blocks(self.to_ron().as_bytes())
     }
 
-    /// The election settings that differ from the default.
-    fn elections(&self) -> String {
-        let mut words = Vec::new();
-        if !self.engine.pre_vote {
-            words.push("no pre-vote".to_owned());
-        }
-        if !self.engine.check_quorum {
-            words.push("no check-quorum".to_owned());
-        }
+    /// The settings that differ from their defaults, beyond those that a summary always has.
+    fn unusual(&self) -> String {
+        let mut words = self.engine.changed_with_values();
         if !self.priorities.is_empty() {
-            let each: Vec<_> = self.priorities.iter().map(ToString::to_string).collect();
-            words.push(format!("priorities {}", each.join(" ")));
+            words.push(format!("priorities {}", Vec::from_iter(self.priorities.iter().map(ToString::to_string)).join(" ")));
         }
+        let (Self { network, disk, .. }, usual) = (self, crate::scenario::Disk::default());
+        words.extend((network.reorder_ppm > 0).then(|| format!("reorder_delay {}", network.reorder_delay)));
+        words.extend((disk.write != usual.write).then(|| format!("write {}", disk.write)));
+        words.extend((disk.slow_ppm > 0).then(|| format!("slow operations {} ppm of {}", disk.slow_ppm, disk.slow)));
+        let clock = |clock: &super::Clock| Some(format!("clock {} +{} at {} ppm", clock.node()?, clock.offset, clock.rate_ppm));
+        words.extend(self.clocks.iter().filter_map(clock));
         if words.is_empty() { String::new() } else { format!("{}; ", words.join(", ")) }
     }
 
@@ -89,10 +88,10 @@ impl Plan {
         }
         let faults: Vec<_> = kinds.iter().map(|(kind, count)| format!("{count} {kind}")).collect();
         let faults = if faults.is_empty() { "none".to_owned() } else { faults.join(", ") };
-        let elections = self.elections();
+        let unusual = self.unusual();
         let Self { nodes, safety, network, disk, clients, .. } = self;
         format!(
-            "{nodes} nodes, {safety}, {} clients; latency {}, loss {} ppm, duplicates {} ppm, reordered {} ppm, fsync {}; {elections}faults: {faults}",
+            "{nodes} nodes, {safety}, {} clients; latency {}, loss {} ppm, duplicates {} ppm, reordered {} ppm, fsync {}; {unusual}faults: {faults}",
             clients.len(),
             network.latency,
             network.loss_ppm,

@@ -6,7 +6,7 @@ use super::faults::actions::AlarmKind;
 
 /// The reason for an alarm in the arena. It is packed into one word: kind, then number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum AlarmToken {
+pub(crate) enum AlarmToken {
     Client {
         client: u32,
         generation: u32,
@@ -16,13 +16,14 @@ pub(super) enum AlarmToken {
     Late(u32),
     /// The supervisor starts this node if it is down.
     Supervisor(u64),
-    /// The operator looks after a node that has lost its disk.
-    Renewal(u64),
-    /// Folders are copied.
-    Backup,
     SafetyEnds,
     WorkEnds,
     Poll,
+    /// An alarm of the system under test. Its kinds begin at 11.
+    OfSystem {
+        kind: u8,
+        number: u32,
+    },
 }
 
 impl AlarmToken {
@@ -37,11 +38,10 @@ impl AlarmToken {
             Self::SafetyEnds => (6, 0, 0),
             Self::WorkEnds => (7, 0, 0),
             Self::Poll => (8, 0, 0),
-            Self::Backup => (20, 0, 0),
             Self::Reminder(client) => (9, 0, client),
             // A cluster has a handful of nodes.
             Self::Supervisor(node) => (10, 0, node as u32),
-            Self::Renewal(node) => (11, 0, node as u32),
+            Self::OfSystem { kind, number } => (kind as u64, 0, number),
         };
         kind << 56 | (high as u64) << 32 | low as u64
     }
@@ -60,9 +60,8 @@ impl AlarmToken {
             8 => Self::Poll,
             9 => Self::Reminder(low),
             10 => Self::Supervisor(low as u64),
-            11 => Self::Renewal(low as u64),
-            20 => Self::Backup,
-            _ => return None,
+            0 => return None,
+            kind => Self::OfSystem { kind: kind as u8, number: low },
         })
     }
 }

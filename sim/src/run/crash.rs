@@ -2,31 +2,30 @@
 //!
 //! Not here: the crash points and the demands on a run ([`crate::campaign::crashpoints`]).
 
-use squall_raft::node::Node;
 use squall_raft::types::NodeId;
 
 use crate::arena::Arena;
-use crate::run::clients::subject::Subject;
+use crate::run::faults::actions::Action;
 use crate::run::{Both, Phase, Run};
-use crate::world::{Observer, World};
+use crate::system::{System, Watcher};
 
-impl<S: Subject> Run<S, World<Node<S::Machine>>> {
+impl<S: System> Run<S> {
     /// Ends a node's process by a power loss or by a kill. Returns false if the process does not run.
-    pub(crate) fn crash(&mut self, node: NodeId, power: bool, observer: &mut dyn Observer<Node<S::Machine>>) -> bool {
-        self.copy_databases();
+    pub(crate) fn crash(&mut self, node: NodeId, power: bool, observer: &mut Watcher<'_, S>) -> bool {
+        S::act(self, &if power { Action::PowerLoss(node.0) } else { Action::Kill(node.0) }, observer);
         let mut both = Both::of(&mut self.judge, observer);
         if power { Arena::power_loss(&mut self.arena, node, &mut both) } else { Arena::kill(&mut self.arena, node, &mut both) }
     }
 
     /// Restarts a node.
-    pub(crate) fn restart(&mut self, node: NodeId, observer: &mut dyn Observer<Node<S::Machine>>) {
-        self.open_database(node, observer);
+    pub(crate) fn restart(&mut self, node: NodeId, observer: &mut Watcher<'_, S>) {
+        S::starts(self, node, observer);
         Arena::start(&mut self.arena, node, &mut Both::of(&mut self.judge, observer));
     }
 
     /// True if a node has read its disk and takes part.
     pub(crate) fn is_running(&self, node: NodeId) -> bool {
-        self.judge.cluster.get(node.0).is_some_and(|view| view.running)
+        self.sight().cluster.get(node.0).is_some_and(|view| view.running)
     }
 
     /// True while faults still happen.
@@ -35,7 +34,7 @@ impl<S: Subject> Run<S, World<Node<S::Machine>>> {
     }
 
     /// Ends the safety phase now, before the time in the plan.
-    pub(crate) fn end_safety_phase(&mut self, observer: &mut dyn Observer<Node<S::Machine>>) {
+    pub(crate) fn end_safety_phase(&mut self, observer: &mut Watcher<'_, S>) {
         if self.is_in_safety_phase() {
             self.heal(observer);
         }

@@ -2,14 +2,12 @@
 //!
 //! Not here: the failure that such a mark causes ([`crate::campaign::verdict::excluded`]).
 
-use squall_raft::node::Node;
-
 use super::Run;
-use super::clients::subject::Subject;
 use crate::arena::Arena;
 use crate::scenario::Mark;
+use crate::system::System;
 
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Notes the excluded marks that the last step has reached. A late election may undo a split vote.
     #[cold]
     pub(super) fn watch_excluded(&mut self) {
@@ -27,7 +25,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             Mark::LinkFlapped => self.faults.has_flapped(),
             Mark::ClientRetried => self.totals.retried > 0,
             Mark::UnknownOutcome => self.totals.unknown > 0,
-            _ => self.judge.marks.has_reached(mark),
+            _ => self.sight().marks.has_reached(mark),
         }
     }
 

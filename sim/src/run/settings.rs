@@ -1,18 +1,16 @@
-//! Converts a plan's plain numbers into the settings of the engine and of the world.
+//! Converts a plan's plain numbers into the settings of the world.
 //!
-//! Not here: the table of engine settings ([`crate::scenario::engine`]).
+//! Not here: the settings of a system's nodes ([`crate::scenario::engine`] has the table of our engine's).
 
-use squall_raft::config::{Config, ConfigError, PRIORITY_MAX};
-use squall_raft::membership::{Configuration, ConfigurationError};
-use squall_raft::server::codec::KINDS_WITH_WITNESSES;
-use squall_raft::types::{ClusterId, NodeId};
+use squall_raft::config::ConfigError;
+use squall_raft::membership::ConfigurationError;
 
-use crate::arena::{DriverLimits, NotBuilt, OLDER_KINDS};
+use crate::arena::NotBuilt;
 use crate::disk::DiskWeather;
 use crate::network::LinkWeather;
 use crate::plan::{self, Plan};
-use crate::scenario::What;
 use crate::scenario::{Nanos, Range};
+pub use crate::systems::squall::settings::{driver, engine, members, replicas, uses_cluster_client};
 use crate::world::Settings;
 
 /// Latency of a read from a simulated disk.
@@ -35,43 +33,6 @@ pub enum SettingsError {
     Arena(#[from] NotBuilt),
 }
 
-/// The number of nodes with a state machine. The others are witnesses, at most half of all.
-#[must_use]
-pub fn replicas(plan: &Plan) -> u64 {
-    plan.nodes - plan.engine.witnesses.min(plan.nodes / 2)
-}
-
-/// The name of the cluster.
-pub(crate) const fn cluster(plan: &Plan) -> ClusterId {
-    ClusterId(plan.seed)
-}
-
-/// The members with which the cluster starts.
-///
-/// # Errors
-/// If the plan has no nodes.
-pub fn members(plan: &Plan) -> Result<Configuration, ConfigurationError> {
-    let replicas = replicas(plan);
-    let first = Configuration::of_voters((1..=replicas).map(NodeId))?;
-    (replicas + 1..=plan.nodes).map(NodeId).try_fold(first, Configuration::with_witness)
-}
-
-/// The engine's settings for one node.
-///
-/// # Errors
-/// If they break a relation that the engine demands.
-pub fn engine(plan: &Plan, node: u64) -> Result<Config, SettingsError> {
-    let members = members(plan)?;
-    let mut config = Config::new(cluster(plan), NodeId(node), members);
-    plan.engine.set(&mut config);
-    let place = usize::try_from(node).unwrap_or_default().wrapping_sub(1);
-    let priority = plan.priorities.get(place).and_then(|priority| u8::try_from(*priority).ok());
-    config.elections.priority = priority.unwrap_or(PRIORITY_MAX);
-    config.initialize = true;
-    config.validate()?;
-    Ok(config)
-}
-
 /// The world's settings at the start.
 #[must_use]
 pub fn world(plan: &Plan) -> Settings {
@@ -83,31 +44,6 @@ pub fn world(plan: &Plan) -> Settings {
         disks: disks(plan, plan.disk.fsync, false),
         clients: u32::try_from(plan.clients.len()).unwrap_or(u32::MAX),
     }
-}
-
-/// The driver's limits.
-#[must_use]
-pub fn driver(plan: &Plan) -> DriverLimits {
-    let count = |max: u64| usize::try_from(max).unwrap_or(usize::MAX);
-    let engine = &plan.engine;
-    let older_kinds = OLDER_KINDS[count(engine.older_release).min(OLDER_KINDS.len() - 1)];
-    DriverLimits {
-        peer_messages_max: count(engine.peer_messages_max),
-        batch_requests_max: count(engine.batch_requests_max),
-        older_nodes: count(engine.older_nodes),
-        // No release can found a cluster with witnesses unless it knows them.
-        older_kinds: if engine.witnesses > 0 { older_kinds.max(KINDS_WITH_WITNESSES) } else { older_kinds },
-        older_again: engine.older_again,
-        is_tight: engine.tight_driver,
-    }
-}
-
-/// True if a client leaves the search for the leader to the driver's client of the whole cluster, where there is one. Permanent faults
-/// other than kills may leave a leader without a quorum, which such a client would ask again and again.
-#[must_use]
-pub fn uses_cluster_client(plan: &Plan, client: u64) -> bool {
-    let is_permanent = |fault: &plan::Fault| fault.ends == plan::Ends::Never && !matches!(fault.what, What::Kill(_));
-    plan.engine.cluster_clients && client.is_multiple_of(2) && !plan.faults.iter().any(is_permanent)
 }
 
 /// The conditions of a link between nodes.

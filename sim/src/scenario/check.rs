@@ -8,7 +8,7 @@ use super::nanos::Nanos;
 use super::path::{Path, Problems};
 use super::range::{Bound, Range};
 use super::schema::Expect;
-use crate::arena::OLDER_KINDS;
+use crate::systems::squall::settings::OLDER_KINDS;
 
 /// The least and the most bytes of a log segment. The least holds a header, a seal and two frames. The most exceeds the writes
 /// of any run.

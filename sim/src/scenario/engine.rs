@@ -119,6 +119,19 @@ macro_rules! settings {
                 settings.into_iter().chain(limits).filter(|(_, is_usual)| !is_usual).map(|(name, _)| name).collect()
             }
 
+            /// The same settings in words, each with its value.
+            pub(crate) fn changed_with_values(&self) -> Vec<String> {
+                let mut values = vec![$((stringify!($name), crate::plan::text::line(&self.$name)),)*];
+                self.limits.map(|name, limit| values.push((name, limit.to_string())));
+                let changed = self.changed();
+                let words = |(name, value): (&str, String)| match &*value {
+                    "true" => name.to_owned(),
+                    "false" => format!("no {name}"),
+                    _ => format!("{name} {}", value.replace(['"', '(', ')'], "").replace(", ", " to ")),
+                };
+                values.into_iter().filter(|(name, _)| changed.contains(name)).map(words).collect()
+            }
+
             /// Writes these settings into the engine's configuration.
             pub(crate) fn set(&self, config: &mut Config) {
                 $({ let ($config, $name) = (&mut *config, self.$name); $set; })*

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::record::{Record, Status, hex};
 use crate::campaign::single::{How, Judged};
-use crate::campaign::system::System;
+use crate::campaign::system::AnySystem;
 use crate::run::settings::SettingsError;
 use crate::run::subject::KvSubject;
 use crate::scenario::Mark;
@@ -34,7 +34,7 @@ pub fn replay(record: &Record) -> Result<Replayed, SettingsError> {
 }
 
 /// As [`replay`], with any system.
-pub(crate) fn replay_on(system: &dyn System, record: &Record) -> Result<Replayed, SettingsError> {
+pub(crate) fn replay_on(system: &dyn AnySystem, record: &Record) -> Result<Replayed, SettingsError> {
     let judged = system.judge(Arc::new(record.plan.clone()), how_of(record), &|_| ())?.judged;
     let reached = judged.outcome.as_ref().map(|outcome| &outcome.marks);
     let stale = record.marks.iter().copied().filter(|mark| !reached.is_some_and(|marks| marks.contains_key(mark))).collect();

@@ -1,5 +1,6 @@
 //! The test target of a user, as a user meets it. This program starts itself as that target, in a folder of its own.
 
+mod protocols;
 mod systems;
 
 use std::path::{Path, PathBuf};
@@ -133,6 +134,66 @@ fn scenario_files_give_weights_and_demand_marks() {
     }
 }
 
+const LONE: (&str, &str) = ("lone", "");
+
+const CRASHES: &str = r#"faults: [(when: At("100ms"), every: "120ms", lasts: "30ms", what: PowerLoss(Leader))],"#;
+
+fn a_protocol_that_loses_a_write_is_recorded_and_passes_once_it_is_fixed() {
+    let package = Package::new("protocol", &format!(r#"{CRASHES} sometimes: ["recovered", "leader_power_lost"],"#));
+    has(&package.run(("lone", "memory"), "", 101), &["linearizability is violated", "check history: "]);
+    let replay = format!("squall replay {}", package.record());
+    let said = package.run(("lone", "memory"), &format!("{replay} --kind Ping --kind node --state-at 90ms"), 10);
+    has(&said, &["as recorded", "n1 -> n2 Ping(", "n1 is leader of epoch 1", "n1 is Lone { store: Store({"]);
+    package.run(LONE, &replay, 0);
+    has(&package.run(SOUND, &replay, 2), &["of the system Lone, expected one of the system Sum"]);
+    package.run(LONE, "squall run --seeds 20", 0);
+    package.scenario(r#"sometimes: ["unheard_of"],"#);
+    has(&package.run(LONE, "squall run", 15), &["unheard_of never happened"]);
+}
+
+fn a_protocol_that_cannot_be_cloned_meets_all_commands_and_faults_of_its_journal() {
+    let package = Package::new("commands", CRASHES);
+    has(&package.run(LONE, "squall crashpoints scenarios/brief.ron --seed 1 --every 9", 0), &["all well"]);
+    package.run(LONE, "squall hunt --runs 8 --seed 1", 0);
+    has(&package.run(LONE, "squall diff scenarios/brief.ron@1 scenarios/brief.ron@2", 1), &["the first difference"]);
+    has(&package.run(LONE, "squall run --arena madsim", 2), &["possible values: world"]);
+    package.scenario(
+        r#"network: (duplicate_ppm: 200_000), sometimes: ["halted_node_came_back"],
+        faults: [
+            (when: Between("1ms", "99ms"), every: "150ms", lasts: "20ms", what: DiskErrors(who: Node(1))),
+            (when: Between("1ms", "99ms"), every: "150ms", lasts: "20ms", what: FullDisk(who: Node(1))),
+            (when: Between("1ms", "99ms"), every: ("1ms", "90ms"), lasts: "1ms", what: PowerLoss(Node(1))),
+        ],"#,
+    );
+    package.run(LONE, "squall run --seeds 100", 0);
+}
+
+fn faults_that_a_protocol_cannot_meet_are_counted() {
+    let faults = r#"faults: [(when: At("99ms"), what: Pause(Any)), (when: At("99ms"), what: WipeDisk(Node(1)))],"#;
+    let package = Package::new("cannot", &format!("network: (loss_ppm: 1_000_000), engine: (lease_reads: true), {faults}"));
+    let said = package.run(LONE, "squall run --seeds 2 --strict", 0);
+    has(&said, &["brief asked for what Lone cannot do: lease_reads 2, loss 2, pause 2, wipe_disk 2", "4 checkers ran"]);
+}
+
+fn mistakes_in_a_protocol_are_named() {
+    let package = Package::new("protocol-mistakes", "");
+    for (mistake, code, expected) in [
+        (
+            "panic",
+            12,
+            "Lone panics in `request`: node 1 sends to node 1, expected another node from 1 to 3 at sim/tests/harness/",
+        ),
+        ("clock", 13, "look at Lone: it must use no clock"),
+        ("silent", 11, "check settling: 12s after the faults have ended, "),
+        ("refuses", 11, "no write that began after the healing is answered"),
+        ("lost", 10, "sends a client to node 9, expected a node from 1 to 3"),
+        ("pinged", 10, "was pinged twice"),
+    ] {
+        has(&package.run(("lone", mistake), "squall run --seed 1", code), &[expected]);
+    }
+    has(&package.run(("lone", "loop"), "squall run --seed 1", 16), &["Lone hangs in `request`"]);
+}
+
 macro_rules! trials {
     ($($test:ident),* $(,)?) => {
         vec![$(Trial::test(stringify!($test), || {
@@ -153,6 +214,10 @@ fn main() -> ExitCode {
         mistakes_in_the_code_are_named_as_the_users,
         an_endless_loop_is_named_as_the_users,
         scenario_files_give_weights_and_demand_marks,
+        a_protocol_that_loses_a_write_is_recorded_and_passes_once_it_is_fixed,
+        a_protocol_that_cannot_be_cloned_meets_all_commands_and_faults_of_its_journal,
+        faults_that_a_protocol_cannot_meet_are_counted,
+        mistakes_in_a_protocol_are_named,
     ];
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }

@@ -56,7 +56,7 @@ impl Machine for Sum {
     }
 }
 
-fn mistake() -> &'static str {
+pub fn mistake() -> &'static str {
     static FOUND: std::sync::OnceLock<String> = std::sync::OnceLock::new();
     FOUND.get_or_init(|| std::env::var(MISTAKE).unwrap_or_default())
 }
@@ -90,6 +90,7 @@ pub fn main(system: &str) -> ExitCode {
             let sum = sum.without("Reset").operation("Add", |draw| Command::Add(draw.between(1, 3) * 3));
             sum.invariant("a multiple of three", |state| state.sum.is_multiple_of(3)).main()
         }
+        "lone" => squall_sim::protocol::main::<crate::protocols::Lone>("Lone", &[]),
         "other" => sum.named("Other").main(),
         "misspelt" => sum.without("Rest").main(),
         "bytes" => squall_sim::subject_main("Bytes", squall_sim::run::subject::KvSubject, &["single-node"]),

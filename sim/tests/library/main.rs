@@ -10,6 +10,7 @@ mod clone;
 mod crashpoints;
 mod determinism;
 mod disk_conformance;
+mod driver;
 mod link_faults;
 mod liveness;
 mod records;

@@ -34,7 +34,12 @@ pub(super) fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
         None => {
             let base_seed = arguments.seed.unwrap_or_else(run::drawn);
             let exploration = Exploration::new(base_seed, arguments.shard.unwrap_or_default(), explored);
-            HuntState::new(arguments.arena.map_or(Arenas::all_built(), Arenas::One), exploration)
+            let all = if super::program::program().system().is_engine() {
+                Arenas::all_built()
+            } else {
+                Arenas::One(Default::default())
+            };
+            HuntState::new(arguments.arena.map_or(all, Arenas::One), exploration)
         }
     };
     if let Arenas::One(arena) = state.arenas() {

@@ -3,25 +3,20 @@
 //! This module decides what a client may conclude from an answer, and the judged history is only correct if that is
 //! right: a refusal of one attempt says nothing about an earlier attempt of the same operation.
 //!
-//! A client may also leave sessions, retries and the search for the leader to the driver's client of the whole cluster.
+//! A client may also leave retries and the search for the leader to the arena's client of the whole cluster.
 //!
-//! Lanes share the client's session, and take the next operation of its plan in turn. So commands of one session
-//! overtake each other, and are repeated in any order.
+//! Lanes take the next operation of their client's plan in turn. So the operations of one client overtake each other, and are
+//! repeated in any order. Not here: the requests and the meaning of answers ([`Caller`]).
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use squall_checkers::history::{Operation, Outcome};
-use squall_raft::applier::command::Command;
-use squall_raft::node::request::{Refused, Reply, Request};
-use squall_raft::types::{LogIndex, NodeId, SessionId};
+use squall_raft::types::{LogIndex, NodeId};
 
-use super::outages::writes::{Asked, Writes};
-use super::subject::{Ask, Subject};
-use super::{ClientAction, ClientContext, InputOf, OutputOf, Source};
+use super::{ClientAction, ClientContext, OutputOf};
 use crate::plan::{self, Pace, Plan};
 use crate::scenario::Nanos;
+use crate::system::{Asked, Begin, Caller, Next, ReplyOf, RequestOf, System, Turn};
 
 /// Pause before the next attempt, if a refusal names no other leader.
 const REFUSED_PAUSE_NS: u64 = 10_000_000;
@@ -35,7 +30,7 @@ const BACKOFF_DOUBLINGS: u32 = 3;
 
 /// The state that the lanes of a client share.
 #[derive(Clone)]
-pub(super) struct Shared {
+pub(super) struct Shared<S: System> {
     /// Shared by all clients of a run, because a plan holds a thousand operations.
     plan: Arc<Plan>,
     /// This client's place in the plan.
@@ -46,24 +41,15 @@ pub(super) struct Shared {
     pub(super) of_cluster: bool,
     /// The next operation that a lane takes.
     next: usize,
-    session: Option<SessionId>,
-    sequence: u64,
-    /// The beginning of the last command of the session that got its answer.
-    used_ns: u64,
-    /// The commands in flight, by session and sequence number.
-    commands: Vec<(SessionId, u64)>,
     believed_leader: NodeId,
     /// The time of the next reminder, if one is set.
     reminder_ns: Option<u64>,
-    /// The value that the client last read or wrote, by key.
-    seen: BTreeMap<u64, Option<Bytes>>,
-    /// For the judge of outages.
-    pub(super) writes: Writes,
+    pub(super) caller: S::Caller,
 }
 
 /// One operation at a time.
 #[derive(Clone)]
-pub(super) struct Lane<S: Subject> {
+pub(super) struct Lane<S: System> {
     /// The place of its operation in the plan.
     cursor: usize,
     due_ns: u64,
@@ -76,11 +62,11 @@ pub(super) struct Lane<S: Subject> {
 }
 
 #[derive(Clone)]
-enum State<S: Subject> {
+enum State<S: System> {
     /// Waiting until the next operation is due.
     Thinking,
-    /// Opening a session, so that the next operation can be sent.
-    Registering(RequestAttempts),
+    /// Waiting for the answer to a request that the next operation needs first.
+    Preparing(Box<RequestOf<S>>, RequestAttempts),
     /// Waiting for an answer.
     Asking(Box<Asking<S>>),
     /// All done, or told to stop.
@@ -100,13 +86,9 @@ struct RequestAttempts {
 }
 
 #[derive(Clone)]
-struct Asking<S: Subject> {
-    key: u64,
+struct Asking<S: System> {
+    asked: Asked<S>,
     late_duplicate: Option<Nanos>,
-    input: InputOf<S>,
-    is_query: bool,
-    request: Request,
-    invoked_at_ns: u64,
     attempts: RequestAttempts,
 }
 
@@ -117,7 +99,7 @@ pub(super) fn place_of(handle: u64, lanes: usize) -> usize {
     if lanes == 1 { 0 } else { usize::try_from(handle % lanes as u64).unwrap_or(0) }
 }
 
-impl Shared {
+impl<S: System> Shared<S> {
     pub(super) fn new(plan: Arc<Plan>, position: usize, lanes: u32) -> Self {
         let believed_leader = NodeId(1 + plan.clients[position].id % plan.nodes);
         Self {
@@ -126,14 +108,9 @@ impl Shared {
             lanes,
             of_cluster: false,
             next: 0,
-            session: None,
-            sequence: 0,
-            used_ns: 0,
-            commands: Vec::new(),
             believed_leader,
             reminder_ns: None,
-            seen: BTreeMap::new(),
-            writes: Writes::default(),
+            caller: S::Caller::default(),
         }
     }
 
@@ -142,49 +119,15 @@ impl Shared {
         &self.plan.clients[self.position]
     }
 
+    /// The caller, with an operation of the plan.
+    fn turn(&mut self, number: usize) -> (&mut S::Caller, Turn<'_>) {
+        let (plan, of_cluster) = (&*self.plan, self.of_cluster);
+        (&mut self.caller, Turn { plan, client: &plan.clients[self.position], number, of_cluster })
+    }
+
     /// Removes the reminder if its time has come.
     pub(super) fn reminder_passed(&mut self, now_ns: u64) {
         self.reminder_ns = self.reminder_ns.filter(|at_ns| *at_ns > now_ns);
-    }
-
-    /// A command with the next number of the session.
-    fn command(&mut self, session: SessionId, command: Bytes) -> Request {
-        self.sequence += 1;
-        self.commands.push((session, self.sequence));
-        let in_flight = self.commands.iter().filter(|(of, _)| *of == session);
-        let first_outstanding = in_flight.map(|(_, sequence)| *sequence).min().unwrap_or(self.sequence);
-        Request::Command { session, sequence: self.sequence, first_outstanding, command }
-    }
-
-    /// Judges the reason for a command's outcome. A history is linearizable even if all commands are turned away.
-    #[inline]
-    fn judge_answer<S: Subject>(
-        &mut self,
-        (request, invoked_at_ns): (&Request, u64),
-        reply: &Reply,
-        context: &mut ClientContext<'_, S>,
-    ) {
-        let Request::Command { session, sequence, first_outstanding, ref command } = *request else { return };
-        let (limits, is_present) = (&self.plan.engine.limits, self.session == Some(session));
-        let bytes = || Command::Session { session, sequence, first_outstanding, command }.encode().len() as u64;
-        let found = match reply {
-            Reply::Applied { .. } if command.len() as u64 > limits.command_bytes_max => "applied, though it is too long",
-            Reply::Applied { .. } if is_present => {
-                self.used_ns = invoked_at_ns;
-                return;
-            }
-            Reply::SessionExpired if is_present => {
-                return context.wishes.push(ClientAction::LostSession { unused_ns: context.now_ns - self.used_ns });
-            }
-            Reply::Forgotten if is_present && self.sequence.saturating_sub(sequence) < limits.session_answers_max => {
-                "forgotten, though its session has room for the answer"
-            }
-            Reply::Refused(Refused::TooLarge) if bytes() <= limits.command_bytes_max => "refused as too long, though it is not",
-            _ => return,
-        };
-        context
-            .wishes
-            .push(ClientAction::Accuse { found: format!("found command {sequence} of client {} {found}", self.mine().id) });
     }
 
     fn next_node(&self, nodes: &[NodeId]) -> NodeId {
@@ -193,9 +136,9 @@ impl Shared {
     }
 }
 
-impl<S: Subject> Lane<S> {
+impl<S: System> Lane<S> {
     /// The lane at this place, with the next operation of the plan.
-    pub(super) fn new(shared: &mut Shared, place: u32) -> Self {
+    pub(super) fn new(shared: &mut Shared<S>, place: u32) -> Self {
         let cursor = shared.next;
         shared.next += 1;
         let due_ns = shared.mine().operations.get(cursor).map_or(0, |operation| operation.think.0);
@@ -207,22 +150,27 @@ impl<S: Subject> Lane<S> {
         matches!(self.state, State::Asking(_))
     }
 
-    /// The operation that is in flight or waits for a session: its number and the time of its invocation.
+    #[cfg(feature = "harness")]
+    pub(super) const fn is_finished(&self) -> bool {
+        matches!(self.state, State::Finished)
+    }
+
+    /// The operation that is in flight or is being prepared: its number and the time of its invocation.
     pub(super) fn unanswered(&self) -> Option<(u64, u64)> {
         match &self.state {
-            State::Asking(asking) => Some((self.cursor as u64, asking.invoked_at_ns)),
-            State::Registering(_) => Some((self.cursor as u64, self.due_ns)),
+            State::Asking(asking) => Some((self.cursor as u64, asking.asked.invoked_at_ns)),
+            State::Preparing(..) => Some((self.cursor as u64, self.due_ns)),
             State::Thinking | State::Finished => None,
         }
     }
 
     /// Sets the first alarm.
-    pub(super) fn start(&mut self, shared: &Shared, context: &mut ClientContext<'_, S>) {
+    pub(super) fn start(&mut self, shared: &Shared<S>, context: &mut ClientContext<'_, S>) {
         self.wake_at(self.due_ns, shared, context);
     }
 
     /// Handles an alarm.
-    pub(super) fn on_wake(&mut self, shared: &mut Shared, generation: u32, context: &mut ClientContext<'_, S>) {
+    pub(super) fn on_wake(&mut self, shared: &mut Shared<S>, generation: u32, context: &mut ClientContext<'_, S>) {
         if generation != self.generation {
             return;
         }
@@ -230,13 +178,13 @@ impl<S: Subject> Lane<S> {
             State::Thinking if !context.open => self.state = State::Finished,
             State::Thinking => self.begin(shared, context),
             // The pause is over.
-            State::Registering(_) | State::Asking(_) => self.send_attempt(shared, context),
+            State::Preparing(..) | State::Asking(_) => self.send_attempt(shared, context),
             State::Finished => {}
         }
     }
 
     /// Handles a reminder.
-    pub(super) fn on_reminder(&mut self, shared: &mut Shared, context: &mut ClientContext<'_, S>) {
+    pub(super) fn on_reminder(&mut self, shared: &mut Shared<S>, context: &mut ClientContext<'_, S>) {
         if self.attempts().is_none_or(|attempts| attempts.pausing) {
             return; // No answer is outstanding.
         }
@@ -250,108 +198,89 @@ impl<S: Subject> Lane<S> {
     /// Handles an answer.
     pub(super) fn on_reply(
         &mut self,
-        shared: &mut Shared,
+        shared: &mut Shared<S>,
         handle: u64,
         from: NodeId,
-        reply: Reply,
+        reply: ReplyOf<S>,
         context: &mut ClientContext<'_, S>,
     ) {
-        shared.writes.answered(&reply);
+        shared.caller.heard(&reply);
         let Some(attempts) = self.attempts().filter(|attempts| handle >= attempts.first_handle) else {
             return; // The answer belongs to an operation that is over.
         };
         let is_latest = handle == self.handle && !attempts.pausing;
-        if let State::Asking(asking) = &self.state {
-            shared.judge_answer((&asking.request, asking.invoked_at_ns), &reply, context);
-        }
-        match reply {
-            Reply::Refused(_) if shared.of_cluster => self.finish(Outcome::Fail, shared, context),
-            Reply::Unknown if shared.of_cluster => self.finish(Outcome::Unknown, shared, context),
-            Reply::Registered { session } => self.on_registered(session, shared, context),
-            Reply::Applied { index, output } => {
-                let index = Some(index).filter(|_| shared.of_cluster);
-                self.on_output(from, &output, index, shared, context);
-            }
-            Reply::Answered { applied, output } => self.on_output(from, &output, Some(applied), shared, context),
-            Reply::SessionExpired | Reply::Forgotten => {
-                // Another lane may have opened a new session already.
-                if self.session() == shared.session {
-                    shared.session = None;
+        let (caller, turn) = shared.turn(self.cursor);
+        match caller.answered(turn, self.asked(), (from, reply), context) {
+            Next::Prepared if context.open => self.begin(shared, context),
+            Next::Prepared => self.state = State::Finished,
+            Next::Done { output, index } => {
+                if self.asked().is_some_and(|asked| !S::Caller::suits_any_node(&asked.request)) {
+                    shared.believed_leader = from;
                 }
-                self.finish(Outcome::Unknown, shared, context);
+                self.finish_at(Outcome::Ok(output), index, shared, context);
             }
-            Reply::Refused(Refused::TooLarge) => self.finish(Outcome::Fail, shared, context),
+            Next::Over(outcome) => self.finish(outcome, shared, context),
             // Only the answer to the latest attempt decides the next step.
-            Reply::Refused(why) if is_latest => self.on_refused(why, shared, context),
+            Next::Elsewhere(_) | Next::Later | Next::Unknown if !is_latest => {}
+            Next::Elsewhere(Some(leader)) if leader != shared.believed_leader => {
+                shared.believed_leader = leader;
+                self.pause(0, shared, context);
+            }
+            Next::Elsewhere(_) => {
+                shared.believed_leader = shared.next_node(context.nodes);
+                self.pause(REFUSED_PAUSE_NS, shared, context);
+            }
+            Next::Later => self.pause(REFUSED_PAUSE_NS, shared, context),
             // A node outside of the healthy quorum may forward each attempt, and never learn an outcome.
-            Reply::Unknown if is_latest && !context.nodes.contains(&shared.believed_leader) => self.on_timeout(shared, context),
-            Reply::Unknown if is_latest => self.retry(shared, context),
-            // An outdated answer, or one to an operator's order to campaign, which no client waits for.
-            // Clients ask for nothing that has another answer.
-            _ => {}
+            Next::Unknown if !context.nodes.contains(&shared.believed_leader) => self.on_timeout(shared, context),
+            Next::Unknown => self.on_unknown(shared, context),
+            Next::Nothing => {}
         }
     }
 
+    fn asked(&self) -> Option<&Asked<S>> {
+        if let State::Asking(asking) = &self.state { Some(&asking.asked) } else { None }
+    }
+
     /// Ends for ever. The outcome of an operation in flight is unknown.
-    pub(super) fn close(&mut self, shared: &mut Shared, context: &mut ClientContext<'_, S>) {
+    pub(super) fn close(&mut self, shared: &mut Shared<S>, context: &mut ClientContext<'_, S>) {
         if self.is_asking() {
             self.finish(Outcome::Unknown, shared, context);
         }
         self.state = State::Finished;
     }
 
-    /// The session of the command in flight.
-    fn session(&self) -> Option<SessionId> {
-        match &self.state {
-            State::Asking(asking) => command_of(&asking.request).map(|(session, _)| session),
-            State::Thinking | State::Registering(_) | State::Finished => None,
-        }
-    }
-
-    fn begin(&mut self, shared: &mut Shared, context: &mut ClientContext<'_, S>) {
-        let Some(operation) = shared.mine().operations.get(self.cursor) else {
+    fn begin(&mut self, shared: &mut Shared<S>, context: &mut ClientContext<'_, S>) {
+        let (caller, turn) = shared.turn(self.cursor);
+        let Some(operation) = turn.client.operations.get(self.cursor) else {
             self.state = State::Finished;
             return;
         };
-        let (key, late_duplicate) = (operation.key, operation.late_duplicate.filter(|_| !shared.of_cluster));
-        let seen = shared.seen.get(&key).and_then(Option::as_ref);
-        let Ask { input, bytes, is_query } = context.subject.ask(operation, seen);
-        let is_other_read = is_query && shared.plan.engine.other_reads && self.cursor.is_multiple_of(3);
-        if is_other_read {
-            context.look_at_member(self.cursor / 3, &bytes);
-        }
-        let is_command = !is_query || is_other_read && context.subject.applies_queries();
-        let needs_session = is_command && !shared.of_cluster;
-        let Some(session) = shared.session.or_else(|| (!needs_session).then_some(SessionId(0))) else {
-            self.state = State::Registering(self.attempts_from_now(shared, context));
-            self.send_attempt(shared, context);
-            return;
-        };
-        let engine = &shared.plan.engine;
-        let request = match () {
-            () if is_command => shared.command(session, bytes),
-            () if engine.follower_reads && self.cursor.is_multiple_of(2) => Request::FollowerQuery { query: bytes },
-            () if engine.lease_reads => Request::LeaseQuery { query: bytes },
-            () => Request::Query { query: bytes },
-        };
-        context.totals.in_flight += 1;
-        context.totals.writes_in_flight += u64::from(!is_query);
-        context.totals.in_flight_max = context.totals.in_flight_max.max(context.totals.in_flight);
-        if let Some(live) = context.live.as_deref_mut() {
-            live.invoke(self.operation_id(shared), input.clone());
-        }
+        let late_duplicate = operation.late_duplicate.filter(|_| !turn.of_cluster);
+        let begin = caller.begin(turn, operation, context);
         let attempts = self.attempts_from_now(shared, context);
-        let invoked_at_ns = context.now_ns;
-        self.state = State::Asking(Box::new(Asking { key, late_duplicate, input, is_query, request, invoked_at_ns, attempts }));
+        self.state = match begin {
+            Begin::Prepare(request) => State::Preparing(Box::new(request), attempts),
+            Begin::Ask(asked) => {
+                context.totals.in_flight += 1;
+                context.totals.writes_in_flight += u64::from(!asked.is_query);
+                context.totals.in_flight_max = context.totals.in_flight_max.max(context.totals.in_flight);
+                if let Some(live) = context.live.as_deref_mut() {
+                    live.invoke(self.operation_id(shared), asked.input.clone());
+                }
+                let late_duplicate = late_duplicate.filter(|_| S::Caller::may_repeat(context.subject, &asked));
+                State::Asking(Box::new(Asking { asked, late_duplicate, attempts }))
+            }
+        };
         self.send_attempt(shared, context);
     }
 
     /// Identifies the present operation among all operations of the run.
-    fn operation_id(&self, shared: &Shared) -> u64 {
+    fn operation_id(&self, shared: &Shared<S>) -> u64 {
         (shared.position as u64) << 32 | self.cursor as u64
     }
 
-    fn attempts_from_now(&self, shared: &Shared, context: &ClientContext<'_, S>) -> RequestAttempts {
+    fn attempts_from_now(&self, shared: &Shared<S>, context: &ClientContext<'_, S>) -> RequestAttempts {
         let mine = shared.mine();
         let tries = mine.retries.saturating_add(1);
         RequestAttempts {
@@ -365,7 +294,7 @@ impl<S: Subject> Lane<S> {
 
     fn attempts(&self) -> Option<RequestAttempts> {
         match &self.state {
-            State::Registering(attempts) => Some(*attempts),
+            State::Preparing(_, attempts) => Some(*attempts),
             State::Asking(asking) => Some(asking.attempts),
             State::Thinking | State::Finished => None,
         }
@@ -373,16 +302,17 @@ impl<S: Subject> Lane<S> {
 
     fn attempts_mut(&mut self) -> Option<&mut RequestAttempts> {
         match &mut self.state {
-            State::Registering(attempts) => Some(attempts),
+            State::Preparing(_, attempts) => Some(attempts),
             State::Asking(asking) => Some(&mut asking.attempts),
             State::Thinking | State::Finished => None,
         }
     }
 
-    fn send_attempt(&mut self, shared: &mut Shared, context: &mut ClientContext<'_, S>) {
+    fn send_attempt(&mut self, shared: &mut Shared<S>, context: &mut ClientContext<'_, S>) {
         let request = match &self.state {
-            State::Asking(asking) => asking.request.clone(),
-            _ => Request::Register,
+            State::Asking(asking) => asking.asked.request.clone(),
+            State::Preparing(request, _) => (**request).clone(),
+            State::Thinking | State::Finished => return,
         };
         let doublings = self.attempts().map_or(0, |attempts| attempts.doublings);
         if let Some(attempts) = self.attempts_mut() {
@@ -391,18 +321,16 @@ impl<S: Subject> Lane<S> {
         self.handle += u64::from(shared.lanes);
         if shared.of_cluster {
             let patience_ns = self.patience_ns(shared, context);
-            shared.writes.sent(Asked::Cluster, &request);
+            shared.caller.sent(None, &request);
             context.wishes.push(ClientAction::SendToCluster { handle: self.handle, request, patience_ns });
             self.forget_wake(shared);
             return;
         }
         // Each attempt goes to another node.
         let any = || usize::try_from(self.handle / u64::from(shared.lanes)).map_or(0, |turn| turn % context.nodes.len().max(1));
-        let to = match request {
-            Request::FollowerQuery { .. } => context.nodes.get(any()).copied().unwrap_or(shared.believed_leader),
-            _ => shared.believed_leader,
-        };
-        shared.writes.sent(Asked::Node(to), &request);
+        let other = S::Caller::suits_any_node(&request).then(|| context.nodes.get(any()).copied());
+        let to = other.flatten().unwrap_or(shared.believed_leader);
+        shared.caller.sent(Some(to), &request);
         context.wishes.push(ClientAction::Send { to, handle: self.handle, request });
         let wait_ns = shared.mine().timeout.0.saturating_mul(1 << doublings);
         self.overdue_ns = context.now_ns.saturating_add(wait_ns);
@@ -411,7 +339,7 @@ impl<S: Subject> Lane<S> {
     }
 
     /// The time that the client of the whole cluster gets. It is short for some operations, and in the liveness phase it never ends.
-    fn patience_ns(&self, shared: &Shared, context: &ClientContext<'_, S>) -> u64 {
+    fn patience_ns(&self, shared: &Shared<S>, context: &ClientContext<'_, S>) -> u64 {
         let (timeout_ns, tries) = (shared.mine().timeout.0, shared.mine().retries.saturating_add(1));
         match self.cursor % 4 {
             _ if !context.may_give_up => PATIENCE_MAX_NS,
@@ -420,16 +348,25 @@ impl<S: Subject> Lane<S> {
         }
     }
 
-    fn on_timeout(&mut self, shared: &mut Shared, context: &mut ClientContext<'_, S>) {
+    fn on_timeout(&mut self, shared: &mut Shared<S>, context: &mut ClientContext<'_, S>) {
         shared.believed_leader = shared.next_node(context.nodes);
         if let Some(attempts) = self.attempts_mut() {
             attempts.doublings = (attempts.doublings + 1).min(BACKOFF_DOUBLINGS);
         }
-        self.retry(shared, context);
+        self.on_unknown(shared, context);
+    }
+
+    /// Goes on after an attempt that may have had an effect.
+    fn on_unknown(&mut self, shared: &mut Shared<S>, context: &mut ClientContext<'_, S>) {
+        if self.asked().is_none_or(|asked| S::Caller::may_repeat(context.subject, asked)) {
+            self.retry(shared, context);
+        } else {
+            self.finish(Outcome::Unknown, shared, context);
+        }
     }
 
     /// Sends the request again with the same id, or gives up.
-    fn retry(&mut self, shared: &mut Shared, context: &mut ClientContext<'_, S>) {
+    fn retry(&mut self, shared: &mut Shared<S>, context: &mut ClientContext<'_, S>) {
         let may_give_up = context.may_give_up;
         let Some(attempts) = self.attempts_mut() else {
             return;
@@ -444,18 +381,8 @@ impl<S: Subject> Lane<S> {
         self.send_attempt(shared, context);
     }
 
-    fn on_refused(&mut self, why: Refused, shared: &mut Shared, context: &mut ClientContext<'_, S>) {
-        let pause_ns = match why {
-            Refused::NotLeader { leader: Some(leader) } if leader != shared.believed_leader => {
-                shared.believed_leader = leader;
-                0
-            }
-            Refused::NotLeader { .. } | Refused::NotReady => {
-                shared.believed_leader = shared.next_node(context.nodes);
-                REFUSED_PAUSE_NS
-            }
-            _ => REFUSED_PAUSE_NS,
-        };
+    /// Waits before the next attempt, after one that had no effect.
+    fn pause(&mut self, pause_ns: u64, shared: &mut Shared<S>, context: &mut ClientContext<'_, S>) {
         let Some(attempts) = self.attempts_mut() else {
             return;
         };
@@ -467,51 +394,7 @@ impl<S: Subject> Lane<S> {
         self.wake_at(context.now_ns + pause_ns, shared, context);
     }
 
-    fn on_registered(&mut self, session: SessionId, shared: &mut Shared, context: &mut ClientContext<'_, S>) {
-        if let State::Registering(_) = self.state {
-            // Another lane may have opened a session meanwhile. This one is then never used.
-            if shared.session.is_none() {
-                (shared.session, shared.sequence) = (Some(session), 0);
-            }
-            if context.open {
-                self.begin(shared, context);
-            } else {
-                self.state = State::Finished;
-            }
-        }
-    }
-
-    fn on_output(
-        &mut self,
-        from: NodeId,
-        output: &Bytes,
-        applied: Option<LogIndex>,
-        shared: &mut Shared,
-        context: &mut ClientContext<'_, S>,
-    ) {
-        let State::Asking(asking) = &self.state else {
-            return;
-        };
-        if !matches!(asking.request, Request::FollowerQuery { .. }) {
-            shared.believed_leader = from;
-        }
-        match context.subject.answer(&asking.input, output) {
-            Some(output) => {
-                if let Some(seen) = context.subject.seen(&asking.input, &output) {
-                    shared.seen.insert(asking.key, seen);
-                }
-                self.finish_at(Outcome::Ok(output), applied, shared, context);
-            }
-            None => {
-                let found =
-                    format!("found {output:?} from node {from} as the answer to {:?}, which cannot get it", asking.request);
-                context.wishes.push(ClientAction::Accuse { found });
-                self.finish(Outcome::Unknown, shared, context);
-            }
-        }
-    }
-
-    fn finish(&mut self, outcome: Outcome<OutputOf<S>>, shared: &mut Shared, context: &mut ClientContext<'_, S>) {
+    fn finish(&mut self, outcome: Outcome<OutputOf<S>>, shared: &mut Shared<S>, context: &mut ClientContext<'_, S>) {
         self.finish_at(outcome, None, shared, context);
     }
 
@@ -520,29 +403,27 @@ impl<S: Subject> Lane<S> {
         &mut self,
         outcome: Outcome<OutputOf<S>>,
         applied: Option<LogIndex>,
-        shared: &mut Shared,
+        shared: &mut Shared<S>,
         context: &mut ClientContext<'_, S>,
     ) {
         let State::Asking(asking) = std::mem::replace(&mut self.state, State::Thinking) else {
             return;
         };
         context.totals.in_flight -= 1;
-        context.totals.writes_in_flight -= u64::from(!asking.is_query);
+        context.totals.writes_in_flight -= u64::from(!asking.asked.is_query);
         if matches!(outcome, Outcome::Unknown) {
             context.totals.unknown += 1;
         } else {
             context.totals.completed += 1;
-            context.totals.reads += u64::from(asking.is_query);
+            context.totals.reads += u64::from(asking.asked.is_query);
         }
-        if let Some(command) = command_of(&asking.request) {
-            shared.commands.retain(|other| *other != command);
-        }
+        let source = shared.caller.ended(&asking.asked.request, applied);
         if let Some(sources) = context.sources.as_deref_mut() {
-            sources.push(Source::of(&asking.request, applied));
+            sources.push(source);
         }
         if let Some(late) = asking.late_duplicate {
             let at_ns = context.now_ns.saturating_add(late.0);
-            context.wishes.push(ClientAction::SendLate { at_ns, to: shared.believed_leader, request: asking.request });
+            context.wishes.push(ClientAction::SendLate { at_ns, to: shared.believed_leader, request: asking.asked.request });
         }
         if let Some(live) = context.live.as_deref_mut() {
             live.end(self.operation_id(shared), outcome.clone());
@@ -550,16 +431,16 @@ impl<S: Subject> Lane<S> {
         context.history.push(Operation {
             id: context.history.len() as u64,
             client: shared.mine().id,
-            input: asking.input,
+            input: asking.asked.input,
             outcome,
-            invoked_at: asking.invoked_at_ns,
+            invoked_at: asking.asked.invoked_at_ns,
             returned_at: context.now_ns,
         });
         self.think(shared, context);
     }
 
     /// Plans the next operation.
-    fn think(&mut self, shared: &mut Shared, context: &mut ClientContext<'_, S>) {
+    fn think(&mut self, shared: &mut Shared<S>, context: &mut ClientContext<'_, S>) {
         self.cursor = shared.next;
         shared.next += 1;
         let Some(next) = shared.mine().operations.get(self.cursor) else {
@@ -575,27 +456,19 @@ impl<S: Subject> Lane<S> {
     }
 
     /// Ensures that a reminder comes when the answer is overdue, or earlier.
-    fn remind(&mut self, shared: &mut Shared, context: &mut ClientContext<'_, S>) {
+    fn remind(&mut self, shared: &mut Shared<S>, context: &mut ClientContext<'_, S>) {
         if shared.reminder_ns.is_none_or(|at_ns| at_ns > self.overdue_ns) {
             shared.reminder_ns = Some(self.overdue_ns);
             context.wishes.push(ClientAction::Remind { at_ns: self.overdue_ns });
         }
     }
 
-    fn forget_wake(&mut self, shared: &Shared) {
+    fn forget_wake(&mut self, shared: &Shared<S>) {
         self.generation = self.generation.wrapping_add(shared.lanes);
     }
 
-    fn wake_at(&mut self, at_ns: u64, shared: &Shared, context: &mut ClientContext<'_, S>) {
+    fn wake_at(&mut self, at_ns: u64, shared: &Shared<S>, context: &mut ClientContext<'_, S>) {
         self.forget_wake(shared);
         context.wishes.push(ClientAction::Wake { at_ns, generation: self.generation });
-    }
-}
-
-/// The session and the sequence number of a command.
-const fn command_of(request: &Request) -> Option<(SessionId, u64)> {
-    match request {
-        Request::Command { session, sequence, .. } => Some((*session, *sequence)),
-        _ => None,
     }
 }

@@ -28,13 +28,13 @@ pub struct Live<M: Model> {
 
 impl<M: Model + Clone> Live<M> {
     /// A checker with an empty history. Its search is at most as long as the one at the end.
-    pub(in crate::run) fn new(model: M, search_max: u64) -> Self {
+    pub(crate) fn new(model: M, search_max: u64) -> Self {
         let limits = Limits { configurations: search_max.min(CONFIGURATIONS_MAX), ..Limits::default() };
         Self { stream: Some(Stream::new(model, limits)), news: false }
     }
 
     /// Records the start of an operation. No two operations of a run share an id.
-    pub(in crate::run) fn invoke(&mut self, id: u64, input: M::Input) {
+    pub(crate) fn invoke(&mut self, id: u64, input: M::Input) {
         if let Some(stream) = &mut self.stream {
             stream.invoke(id, input).expect("each operation has an id of its own");
             if stream.in_flight() > IN_FLIGHT_MAX {
@@ -44,7 +44,7 @@ impl<M: Model + Clone> Live<M> {
     }
 
     /// Records the end of an operation.
-    pub(in crate::run) fn end(&mut self, id: u64, outcome: Outcome<M::Output>) {
+    pub(crate) fn end(&mut self, id: u64, outcome: Outcome<M::Output>) {
         if let Some(stream) = &mut self.stream {
             stream.end(id, outcome).expect("it was invoked, and ends once");
             self.news = true;
@@ -52,7 +52,7 @@ impl<M: Model + Clone> Live<M> {
     }
 
     /// The verdict, if it is known: `Some(true)` if the history so far is linearizable.
-    pub(in crate::run) fn verdict(&mut self) -> Option<bool> {
+    pub(crate) fn verdict(&mut self) -> Option<bool> {
         self.news = false;
         match self.stream.as_ref()?.verdict() {
             SoFar::Ok => Some(true),
@@ -65,12 +65,12 @@ impl<M: Model + Clone> Live<M> {
     }
 
     /// True if an operation has ended since the last verdict.
-    pub(in crate::run) fn has_news(&self) -> bool {
+    pub(crate) fn has_news(&self) -> bool {
         self.news
     }
 
     /// Gives up for the rest of the run.
-    pub(in crate::run) fn give_up(&mut self) {
+    pub(crate) fn give_up(&mut self) {
         *self = Self { stream: None, news: false };
     }
 }

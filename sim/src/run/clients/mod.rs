@@ -4,38 +4,36 @@
 //! set. It has a lane for each operation that it may have under way at the same time; most clients have one. Not here:
 //! the arena that carries requests, and the judgement. Read next: `lane.rs`, one operation, then [`crate::run::Run`].
 
+pub(crate) mod kv;
 mod lane;
 pub mod live;
-#[doc(hidden)]
-pub mod log_order;
-pub(in crate::run) mod outages;
-pub mod subject;
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use squall_checkers::history::Operation;
 use squall_checkers::model::Model;
-use squall_raft::node::request::{Reply, Request};
 use squall_raft::shared::SharedVec;
 use squall_raft::types::{LogIndex, NodeId, SessionId};
 
 use self::lane::{Lane, Shared};
 use crate::plan::{Pace, Plan};
 use crate::run::clients::live::Live;
-use crate::run::clients::subject::Subject;
+use crate::system::{ReplyOf, RequestOf, System};
+#[doc(hidden)]
+pub use crate::systems::squall::log_order;
+pub use crate::systems::squall::subject;
 
 #[expect(deprecated, reason = "they stay for those who use them")]
 pub use crate::deprecated::{Desk, Wish};
 
-/// The history of a subject's clients.
+/// The history of a system's clients.
 pub type HistoryOf<S> = SharedVec<Operation<InputOf<S>, OutputOf<S>>>;
 /// The place in the log of each operation of a history, as far as its client knows it.
 pub type Sources = SharedVec<Source>;
-/// The input of an operation in the subject's model.
-pub type InputOf<S> = <<S as Subject>::Model as Model>::Input;
-/// The output of an operation in the subject's model.
-pub type OutputOf<S> = <<S as Subject>::Model as Model>::Output;
+/// The input of an operation in the system's model.
+pub type InputOf<S> = <<S as System>::Spec as Model>::Input;
+/// The output of an operation in the system's model.
+pub type OutputOf<S> = <<S as System>::Spec as Model>::Output;
 
 /// The place in the log where an operation took effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,10 +54,10 @@ pub enum Source {
     Nowhere,
 }
 
-/// An action that a client asks the run for.
+/// An action that a client asks the run for. `R` is a request of its system.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum ClientAction {
+pub enum ClientAction<R = squall_raft::node::request::Request> {
     /// Send a request under this handle.
     Send {
         /// The node that gets the request.
@@ -67,14 +65,14 @@ pub enum ClientAction {
         /// The number by which the client recognises the answer.
         handle: u64,
         /// The request.
-        request: Request,
+        request: R,
     },
     /// Hand a request to the driver's client of the whole cluster. One answer brings the outcome.
     SendToCluster {
         /// The number by which the client recognises the answer.
         handle: u64,
         /// The request.
-        request: Request,
+        request: R,
         /// The time after which the answer is that the request failed.
         patience_ns: u64,
     },
@@ -108,7 +106,7 @@ pub enum ClientAction {
         /// The node that gets the duplicate.
         to: NodeId,
         /// The request.
-        request: Request,
+        request: R,
     },
 }
 
@@ -133,14 +131,14 @@ pub struct Totals {
 
 /// One client.
 #[derive(Clone)]
-pub struct Client<S: Subject> {
-    shared: Shared,
+pub struct Client<S: System> {
+    shared: Shared<S>,
     /// At least one. A lane's place is the remainder of its handles and generations.
     lanes: Vec<Lane<S>>,
 }
 
 /// The context that clients share: the time, the rules of the phase, and the records.
-pub struct ClientContext<'a, S: Subject> {
+pub struct ClientContext<'a, S: System> {
     /// The virtual time.
     pub now_ns: u64,
     /// Set if new operations may begin.
@@ -156,34 +154,14 @@ pub struct ClientContext<'a, S: Subject> {
     /// The place in the log of each finished operation, if the run keeps its history as text.
     pub sources: Option<&'a mut Sources>,
     /// The checker that judges operations while the run goes on, if there is one.
-    pub live: Option<&'a mut Live<S::Model>>,
+    pub live: Option<&'a mut Live<S::Spec>>,
     /// Totals over all clients.
     pub totals: &'a mut Totals,
     /// The actions that the run must carry out.
-    pub wishes: &'a mut Vec<ClientAction>,
+    pub wishes: &'a mut Vec<ClientAction<RequestOf<S>>>,
 }
 
-impl Source {
-    fn of(request: &Request, applied: Option<LogIndex>) -> Self {
-        match (request, applied) {
-            (Request::Command { .. }, Some(index)) => Self::Applied(index),
-            (Request::Command { session, sequence, .. }, _) => Self::Command { session: *session, sequence: *sequence },
-            (_, Some(applied)) => Self::Answered(applied),
-            _ => Self::Nowhere,
-        }
-    }
-}
-
-impl<S: Subject> ClientContext<'_, S> {
-    /// Asks the member whose turn it is for what it knows by itself. Only judges see the answer.
-    fn look_at_member(&mut self, turn: usize, query: &Bytes) {
-        let Some(to) = self.nodes.get(turn % self.nodes.len().max(1)).copied() else { return };
-        let request = if turn.is_multiple_of(11) { Request::Members } else { Request::LocalQuery { query: query.clone() } };
-        self.wishes.push(ClientAction::Send { to, handle: 0, request });
-    }
-}
-
-impl<S: Subject> Client<S> {
+impl<S: System> Client<S> {
     /// The client at a position of the plan, before its first operation.
     ///
     /// # Panics
@@ -204,6 +182,21 @@ impl<S: Subject> Client<S> {
     pub fn through_cluster_client(mut self, is_so: bool) -> Self {
         self.shared.of_cluster = is_so;
         self
+    }
+
+    /// The part of the client that its system defines.
+    pub(crate) const fn caller(&self) -> &S::Caller {
+        &self.shared.caller
+    }
+
+    pub(crate) const fn caller_mut(&mut self) -> &mut S::Caller {
+        &mut self.shared.caller
+    }
+
+    /// Returns whether the client has begun all its operations, or was told to stop.
+    #[cfg(feature = "harness")]
+    pub(crate) fn is_finished(&self) -> bool {
+        self.lanes.iter().all(Lane::is_finished)
     }
 
     /// The client's number.
@@ -246,7 +239,7 @@ impl<S: Subject> Client<S> {
     }
 
     /// Handles an answer.
-    pub fn on_reply(&mut self, handle: u64, from: NodeId, reply: Reply, context: &mut ClientContext<'_, S>) {
+    pub fn on_reply(&mut self, handle: u64, from: NodeId, reply: ReplyOf<S>, context: &mut ClientContext<'_, S>) {
         let place = lane::place_of(handle, self.lanes.len());
         self.lanes[place].on_reply(&mut self.shared, handle, from, reply, context);
     }

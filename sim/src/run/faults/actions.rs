@@ -5,7 +5,6 @@
 use crate::disk::DiskFault;
 use crate::network::LinkFaults;
 use crate::plan::Network;
-use crate::run::faults::rot::RotPlace;
 use crate::scenario::{Nanos, Range};
 
 /// An action on the arena.
@@ -171,6 +170,15 @@ pub enum Action {
         /// The order.
         order: Order,
     },
+}
+
+/// A place in a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RotPlace {
+    /// A segment, counted from the newest one, which is 1.
+    Segment(u64),
+    /// The payload of the entry with this index.
+    Entry(u64),
 }
 
 /// A change to the folder or the settings of a node that is down.

@@ -7,7 +7,7 @@ use squall_raft::process::DiskError;
 use crate::disk::Kinds;
 use crate::scenario::{DiskFailure, OpKind};
 
-pub(in crate::run) fn kinds(on: &[OpKind]) -> Kinds {
+pub(crate) fn kinds(on: &[OpKind]) -> Kinds {
     if on.is_empty() {
         return Kinds::ALL;
     }
@@ -15,7 +15,7 @@ pub(in crate::run) fn kinds(on: &[OpKind]) -> Kinds {
     Kinds { write: has(OpKind::Write), sync: has(OpKind::Sync), read: has(OpKind::Read), meta: has(OpKind::Meta) }
 }
 
-pub(in crate::run) const fn failure(failure: DiskFailure) -> DiskError {
+pub(crate) const fn failure(failure: DiskFailure) -> DiskError {
     match failure {
         DiskFailure::Io => DiskError::Io,
         DiskFailure::NoSpace => DiskError::NoSpace,

@@ -12,9 +12,6 @@ mod holds;
 mod links;
 mod operators;
 mod processes;
-pub mod rot;
-pub(super) mod snapshots;
-pub(super) mod tail;
 mod targets;
 mod waiting;
 
@@ -27,11 +24,11 @@ use self::waiting::Waiting;
 use crate::disk::DiskFault;
 use crate::entropy::{Entropy, Owner, Stream};
 use crate::plan::{Ends, Fault, Network, When};
-use crate::run::faults::actions::{Action, Alarm, AlarmKind, Outputs, Slip};
-use crate::run::faults::rot::RotPlace;
+use crate::run::cluster::Cluster;
+use crate::run::faults::actions::{Action, Alarm, AlarmKind, Outputs, RotPlace, Slip};
 use crate::run::faults::targets::{Links, directed, links_of, resolve_many, settle};
-use crate::run::judge::cluster::Cluster;
 use crate::scenario::{Capability, Cut, Event, Family, Nanos, Range, Target, What};
+pub use crate::systems::squall::operator::rot;
 
 /// The faults of a plan during a run.
 #[derive(Clone, Debug)]
@@ -47,8 +44,8 @@ pub struct Faults {
     /// The faults that pause the present process of each node.
     paused: BTreeMap<u64, BTreeSet<u32>>,
     took_effect: BTreeMap<&'static str, u64>,
-    /// Capabilities that the arena lacks.
-    cannot: &'static [Capability],
+    /// Capabilities that the arena or the system lacks.
+    cannot: Vec<Capability>,
     inexpressible: BTreeMap<&'static str, u64>,
     flapped: BTreeSet<u32>,
     /// The node at which the trigger of a fault fired.
@@ -149,7 +146,7 @@ impl Faults {
             down: BTreeMap::new(),
             paused: BTreeMap::new(),
             took_effect: BTreeMap::new(),
-            cannot: &[],
+            cannot: Vec::new(),
             inexpressible: BTreeMap::new(),
             flapped: BTreeSet::new(),
             met: BTreeMap::new(),
@@ -159,8 +156,8 @@ impl Faults {
 
     /// Adapts the faults to an arena that lacks some capabilities. A fault that needs nothing else is counted and not tried.
     #[must_use]
-    pub fn without(mut self, cannot: &'static [Capability]) -> Self {
-        self.cannot = cannot;
+    pub fn without(mut self, cannot: &[Capability]) -> Self {
+        self.cannot.extend(cannot);
         if cannot.contains(&Capability::DiskOps) {
             // The trigger itself is impossible, whatever the fault would do.
             let never = self.plan.iter().filter(|fault| matches!(fault.when, When::DiskOp { .. })).count() as u64;
@@ -172,7 +169,7 @@ impl Faults {
     }
 
     /// Counts settings that have no effect in the arena.
-    pub(in crate::run) fn ignores(&mut self, settings: Vec<&'static str>) {
+    pub(crate) fn ignores(&mut self, settings: Vec<&'static str>) {
         self.inexpressible.extend(settings.into_iter().map(|name| (name, 1)));
     }
 
@@ -281,12 +278,12 @@ impl Faults {
     }
 
     /// Notes that the atlas lets a fault damage a node's disk until that fault ends.
-    pub(super) fn lets_damage(&mut self, i: u32, node: u64) {
+    pub(crate) fn lets_damage(&mut self, i: u32, node: u64) {
         self.holds.add(i, Of::Promises(node));
     }
 
     /// The links that a fault in force cuts.
-    pub(super) fn cut_by(&self, i: u32) -> &[(u64, u64)] {
+    pub(crate) fn cut_by(&self, i: u32) -> &[(u64, u64)] {
         match self.active.get(&i).map(|active| &active.hit) {
             Some(Hit::Links(links) | Hit::Flapping { links, .. }) => links,
             _ => &[],

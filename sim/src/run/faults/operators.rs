@@ -5,7 +5,7 @@
 use super::actions::{Action, Order, Outputs};
 use super::targets::resolve_many;
 use crate::entropy::Stream;
-use crate::run::judge::cluster::Cluster;
+use crate::run::cluster::Cluster;
 use crate::scenario::{Target, What};
 
 /// Outputs an operator's orders. Returns the nodes that they name; none if the fault is not an operator's.

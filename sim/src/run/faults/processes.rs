@@ -39,7 +39,7 @@ impl Faults {
     }
 
     /// Ends the pauses of a node that starts a new process. Returns the rate of its clock, if that stood still.
-    pub(in crate::run) fn starts(&mut self, node: u64) -> Option<u32> {
+    pub(crate) fn starts(&mut self, node: u64) -> Option<u32> {
         let was_suspended = self.is_suspended(node);
         self.paused.remove(&node);
         was_suspended.then(|| self.rate_ppm(node))

@@ -5,14 +5,14 @@
 use std::collections::BTreeMap;
 
 use crate::entropy::Stream;
-use crate::run::judge::cluster::Cluster;
+use crate::run::cluster::Cluster;
 use crate::scenario::{Cut, Target};
 
 /// A target that no node matches, because nodes are numbered from 1.
 const NOBODY: Target = Target::Node(0);
 
 /// Directed links, as pairs of sender and receiver.
-pub(in crate::run) type Links = Vec<(u64, u64)>;
+pub(crate) type Links = Vec<(u64, u64)>;
 
 /// Draws one of the nodes that match a target now.
 fn resolve(target: &Target, cluster: &Cluster, stream: &mut Stream) -> Option<u64> {
@@ -26,7 +26,7 @@ fn draw(from: &[u64], stream: &mut Stream) -> Option<u64> {
 }
 
 /// Replaces named targets and the targets of a list by their nodes. Gives new names to the nodes that it finds.
-pub(in crate::run) fn settle(who: &mut Target, names: &mut BTreeMap<String, u64>, cluster: &Cluster, stream: &mut Stream) {
+pub(crate) fn settle(who: &mut Target, names: &mut BTreeMap<String, u64>, cluster: &Cluster, stream: &mut Stream) {
     match who {
         Target::Each(items) => *items = settle_list(items, names, cluster, stream).into_iter().map(Target::Node).collect(),
         _ => who.replace_items(&mut |item| settle_name(item, names, cluster, stream)),
@@ -66,7 +66,7 @@ fn settle_name(who: &mut Target, names: &mut BTreeMap<String, u64>, cluster: &Cl
 }
 
 /// Every node for `All` and for a list that was [settled](settle), else the one that [`resolve`] finds.
-pub(in crate::run) fn resolve_many(target: &Target, cluster: &Cluster, stream: &mut Stream) -> Vec<u64> {
+pub(crate) fn resolve_many(target: &Target, cluster: &Cluster, stream: &mut Stream) -> Vec<u64> {
     if target.is_several() {
         return cluster.ids().filter(|node| cluster.fits(target, *node)).collect();
     }
@@ -74,7 +74,7 @@ pub(in crate::run) fn resolve_many(target: &Target, cluster: &Cluster, stream: &
 }
 
 /// The links of a cut, and the nodes that it hits. Both are empty if there is no link.
-pub(in crate::run) fn links_of(cut: &Cut, cluster: &Cluster, stream: &mut Stream) -> (Links, Vec<u64>) {
+pub(crate) fn links_of(cut: &Cut, cluster: &Cluster, stream: &mut Stream) -> (Links, Vec<u64>) {
     let (links, nodes) = match cut {
         Cut::Isolate(target) => {
             let nodes = resolve_many(target, cluster, stream);
@@ -125,7 +125,7 @@ fn between(groups: &[Vec<u64>]) -> Links {
 
 /// The links from one end to the other, and the nodes that they hit. Both are empty if there is no link. `Others` at
 /// one end means every node except those at the other end.
-pub(in crate::run) fn directed(from: &Target, to: &Target, cluster: &Cluster, stream: &mut Stream) -> (Links, Vec<u64>) {
+pub(crate) fn directed(from: &Target, to: &Target, cluster: &Cluster, stream: &mut Stream) -> (Links, Vec<u64>) {
     let mut senders = if *from == Target::Others { Vec::new() } else { resolve_many(from, cluster, stream) };
     let mut receivers = if *to == Target::Others { Vec::new() } else { resolve_many(to, cluster, stream) };
     if senders.len() == 1 && senders == receivers {

@@ -48,7 +48,7 @@ fn is_clique(members: &[NodeId], are_linked: &impl Fn(NodeId, NodeId) -> bool) -
 }
 
 /// Does not use the engine's own arithmetic, because the engine is what the oracle judges.
-pub(in crate::run) fn holds_quorum(configuration: &Configuration, members: &[NodeId]) -> bool {
+pub(crate) fn holds_quorum(configuration: &Configuration, members: &[NodeId]) -> bool {
     let is_majority = |set: &[NodeId]| set.iter().filter(|node| members.contains(node)).count() * 2 > set.len();
     is_majority(configuration.voters()) && (!configuration.is_joint() || is_majority(configuration.outgoing()))
 }

@@ -5,12 +5,6 @@
 
 pub mod clique;
 pub mod finish;
-pub(in crate::run) mod liveness;
-mod members;
-pub(in crate::run) mod orders;
-pub(in crate::run) mod renewal;
-pub(in crate::run) mod safety;
-mod silence;
-pub(in crate::run) mod slips;
-mod standing;
-pub(in crate::run) mod supervisor;
+mod liveness;
+pub(super) mod safety;
+pub(super) mod supervisor;

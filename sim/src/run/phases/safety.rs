@@ -5,22 +5,19 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use squall_raft::node::Node;
 use squall_raft::types::NodeId;
 
 use crate::arena::Arena;
 use crate::disk::{DiskFault, FaultOutcome};
-use crate::run::clients::subject::Subject;
 use crate::run::faults::actions::{Action, Outputs};
-use crate::run::faults::rot;
 use crate::run::settings;
 use crate::run::{AlarmToken, Both, Run};
 use crate::scenario::{Cut, Family, Mark, What};
-use crate::world::Observer;
+use crate::system::{Judging, System, Watcher};
 
 /// A disk fault in force. It takes effect only if it hits an operation.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::run) struct Lurking {
+pub(crate) struct Lurking {
     node: u64,
     /// Its place in the plan.
     fault: u32,
@@ -30,20 +27,20 @@ pub(in crate::run) struct Lurking {
 }
 
 /// Faults.
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Begins the faults that have waited for the events of a step.
-    pub(in crate::run) fn fire_triggers(&mut self, observer: &mut dyn Observer<Node<S::Machine>>) {
-        if self.judge.happened.is_empty() {
+    pub(crate) fn fire_triggers(&mut self, observer: &mut Watcher<'_, S>) {
+        if self.judge.sight().happened.is_empty() {
             return;
         }
         let mut outputs = Outputs::default();
-        for (event, node) in std::mem::take(&mut self.judge.happened) {
-            self.faults.on_event(self.arena.now(), event, node, &self.judge.cluster, &mut outputs);
+        for (event, node) in std::mem::take(&mut self.judge.sight_mut().happened) {
+            self.faults.on_event(self.arena.now(), event, node, &self.judge.sight().cluster, &mut outputs);
         }
         self.obey(outputs, observer);
     }
 
-    pub(in crate::run) fn obey(&mut self, outputs: Outputs, observer: &mut dyn Observer<Node<S::Machine>>) {
+    pub(crate) fn obey(&mut self, outputs: Outputs, observer: &mut Watcher<'_, S>) {
         for (i, nodes) in outputs.began {
             self.note_fault(i, &nodes);
         }
@@ -56,21 +53,21 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     }
 
     fn note_fault(&mut self, i: u32, nodes: &[u64]) {
-        let leader = self.judge.cluster.leader();
+        let leader = self.judge.sight().cluster.leader();
         let plan = Arc::clone(&self.plan);
         let Some(fault) = plan.faults.get(i as usize) else {
             return;
         };
-        self.judge.outages.fault_began(&fault.what, nodes);
+        S::fault_began(self, i as usize, nodes);
         // A disk fault reports its own effect when it is injected, and an order when it is answered.
         if !matches!(fault.what.family(), Family::Storage | Family::Operator) {
             self.tried.insert(i, true);
         }
         if fault.what.family() != Family::Clock {
-            self.judge.marks.fault_began();
+            self.judge.sight_mut().marks.fault_began();
         }
         let hits_leader = leader.is_some_and(|leader| nodes.contains(&leader));
-        let marks = &mut self.judge.marks;
+        let marks = &mut self.judge.sight_mut().marks;
         let (What::Cut(cut) | What::Flap { cut, .. }) = &fault.what else { return };
         marks.hit_if(hits_leader && self.totals.writes_in_flight > 0, Mark::LeaderCutWhileClientsWrote);
         let Some(leader) = leader else { return };
@@ -90,21 +87,14 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     }
 
     /// Injects a fault into a disk, if the atlas allows it.
-    fn inflict(
-        &mut self,
-        node: u64,
-        fault: u32,
-        what: DiskFault,
-        outside_atlas: bool,
-        observer: &mut dyn Observer<Node<S::Machine>>,
-    ) {
-        let allowed = self.allows(node, &what, outside_atlas) && (outside_atlas || self.admit_beside_slips(NodeId(node), &what));
+    pub(crate) fn inflict(&mut self, node: u64, fault: u32, what: DiskFault, outside_atlas: bool, observer: &mut Watcher<'_, S>) {
+        let allowed = self.allows(node, &what, outside_atlas) && (outside_atlas || S::admits(self, NodeId(node), &what));
         let both = &mut Both::of(&mut self.judge, observer);
         let dealt = self.arena.inflict(NodeId(node), fault, what, allowed, both);
         if allowed && matches!(what, DiskFault::Misdirect { writes: 1.., .. }) {
             self.faults.lets_damage(fault, node);
         }
-        match (dealt, self.judge.disks.effects(node, &what)) {
+        match (dealt, self.judge.sight().disks.effects(node, &what)) {
             (Some(FaultOutcome::Done), Some(before)) => self.lurking.push(Lurking { node, fault, what, before }),
             (Some(FaultOutcome::Done | FaultOutcome::Rotted { flipped: 1.., .. }), _) => _ = self.tried.insert(fault, true),
             (Some(FaultOutcome::Suppressed | FaultOutcome::Rotted { .. }), _) => _ = self.tried.entry(fault).or_default(),
@@ -113,9 +103,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     }
 
     /// Decides which of these disk faults have hit an operation.
-    pub(in crate::run) fn settle_lurking(&mut self, is_meant: impl Fn(&Lurking) -> bool) {
+    pub(crate) fn settle_lurking(&mut self, is_meant: impl Fn(&Lurking) -> bool) {
         for Lurking { node, fault, what, before } in self.lurking.extract_if(.., |lurking| is_meant(lurking)) {
-            match self.judge.disks.effects(node, &what) {
+            match self.judge.sight().disks.effects(node, &what) {
                 Some((hit, _)) if hit > before.0 => _ = self.tried.insert(fault, true),
                 Some((_, spared)) if spared > before.1 => _ = self.tried.entry(fault).or_default(),
                 _ => {}
@@ -123,40 +113,30 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         }
     }
 
-    fn act(&mut self, action: &Action, observer: &mut dyn Observer<Node<S::Machine>>) {
-        self.copy_databases();
+    fn act(&mut self, action: &Action, observer: &mut Watcher<'_, S>) {
+        S::act(self, action, observer);
         let both = &mut Both::of(&mut self.judge, observer);
         let arena = &mut self.arena;
         match *action {
             Action::Reset { one, other } => {
                 let took_effect = arena.reset(NodeId(one), NodeId(other), both);
-                let hits_leader = self.judge.cluster.leader().is_some_and(|leader| [one, other].contains(&leader));
+                let hits_leader = self.judge.sight().cluster.leader().is_some_and(|leader| [one, other].contains(&leader));
                 let wrote = self.totals.writes_in_flight > 0;
-                self.judge.marks.hit_if(took_effect && hits_leader && wrote, Mark::ConnectionResetWhileClientsWrote);
+                self.judge.sight_mut().marks.hit_if(took_effect && hits_leader && wrote, Mark::ConnectionResetWhileClientsWrote);
             }
             Action::Kill(node) => {
                 arena.kill(NodeId(node), both);
-                self.open_orders.crashed(node);
             }
-            Action::Order { fault, to, ref order } => self.order(fault, to, order, observer),
+            Action::Order { .. } | Action::Slip { .. } | Action::Renew(_) | Action::Rot { .. } => {} // The system has done it.
             #[expect(deprecated, reason = "they stay for those who name them")]
             Action::Campaign(_) | Action::HandOver(_) | Action::Members { .. } | Action::Change { .. } | Action::Snapshot(_) => {
                 unreachable!("found {action:?}, expected `Action::Order`")
             }
-            Action::Slip { node, fault, ref slip } => self.plan_slip(NodeId(node), fault, slip.clone()),
-            Action::Renew(node) => self.lose(node),
             Action::PowerLoss(node) => {
                 arena.power_loss(NodeId(node), both);
-                self.open_orders.crashed(node);
             }
             Action::Start(node) => self.start_node(node, observer),
             Action::Inflict { node, fault, what, outside_atlas } => self.inflict(node, fault, what, outside_atlas, observer),
-            Action::Rot { node, fault, key, bits, place, outside_atlas } => {
-                if let Some((segment, bytes)) = arena.with_disk(NodeId(node), |disk| rot::find(disk, place)).flatten() {
-                    let what = DiskFault::RotIn { key, bits, segment, bytes: (bytes.start, bytes.end), outside_atlas };
-                    self.inflict(node, fault, what, outside_atlas, observer);
-                }
-            }
             Action::Relieve { node, fault } => {
                 arena.relieve(NodeId(node), fault, both);
                 self.settle_lurking(|lurking| (lurking.node, lurking.fault) == (node, fault));
@@ -196,7 +176,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 }
 
 /// Totals of the faults.
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// The number of faults that took effect so far, by kind. Orders count unless they were refused or reached nobody.
     pub(crate) fn faults_that_took_effect(&self) -> BTreeMap<String, u64> {
         let mut counts = self.faults.took_effect().clone();

@@ -1,11 +1,9 @@
-//! Records of a run: its events as text ([`text`]), their causes ([`causes`]), the state of its nodes ([`state`]), and its random
+//! Records of a run: its events as text ([`text`]), their causes ([`causes`]), the state of its nodes ([`state_at`]), and its random
 //! decisions ([`tape`]).
 //!
 //! Not here: records of failures, with their plans ([`crate::seeds`]).
 
 pub(crate) mod causes;
-pub(crate) mod state;
-#[cfg(feature = "cli")]
 pub(crate) mod state_at;
 pub mod tape;
 pub mod text;

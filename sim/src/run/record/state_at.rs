@@ -1,18 +1,65 @@
 //! The state of all nodes at a virtual time.
 //!
 //! A step may pass the wanted time, and only its end shows that. So a first run counts the steps up to that time
-//! ([`StepCount`]), and a second one looks at the nodes after the last of them ([`Glance`]). Not here: the state of one node
-//! ([`super::state`]).
+//! ([`StepCount`]), and a second one looks at the nodes after the last of them ([`Glance`]). Not here: the words for the state of
+//! one node ([`Described::view`]).
+
+#![cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only the command line asks for a time"))]
 
 use std::fmt;
 
-use serde::Serialize;
-use squall_raft::applier::StateMachine;
-use squall_raft::node::Node;
+use serde::{Serialize, Serializer};
 
-use super::state::NodeState;
 use super::text::Seconds;
-use crate::world::{Nodes, Observer, WorldEvent};
+use crate::system::{Described, View};
+use crate::world::{Nodes, Observer, Status, WorldEvent};
+
+/// One node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct NodeState {
+    pub node: u64,
+    #[serde(serialize_with = "word")]
+    pub status: Status,
+    /// `None` if the node is down, or still reads its disk.
+    #[serde(flatten, serialize_with = "fields")]
+    pub view: Option<View>,
+}
+
+impl NodeState {
+    /// The states of all nodes.
+    pub fn all<P: Described>(nodes: &dyn Nodes<P>) -> Vec<Self> {
+        let mut states = Vec::new();
+        nodes.each_node(&mut |look| {
+            let view = look.process.and_then(|process| process.view(look.local));
+            states.push(Self { node: look.node.0, status: look.status, view });
+        });
+        states
+    }
+
+    /// The state in sentences, each of which begins with the node.
+    pub fn lines(&self) -> Vec<String> {
+        let node = self.node;
+        let mut paused = match self.status {
+            Status::Down => return vec![format!("n{node} is down")],
+            Status::Up => "",
+            Status::Paused => "is paused and ",
+        };
+        let Some(view) = &self.view else { return vec![format!("n{node} {paused}reads its disk")] };
+        view.lines.iter().map(|line| format!("n{node} {}{line}", std::mem::take(&mut paused))).collect()
+    }
+}
+
+fn word<S: Serializer>(status: &Status, to: S) -> Result<S::Ok, S::Error> {
+    to.serialize_str(match status {
+        Status::Down => "down",
+        Status::Up => "up",
+        Status::Paused => "paused",
+    })
+}
+
+fn fields<S: Serializer>(view: &Option<View>, to: S) -> Result<S::Ok, S::Error> {
+    view.as_ref().map(|view| &view.fields).serialize(to)
+}
 
 /// The state of all nodes at a time.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -60,14 +107,14 @@ impl StepCount {
     }
 }
 
-impl<M: StateMachine> Observer<Node<M>> for StepCount {
-    fn event(&mut self, at_ns: u64, number: u64, _event: WorldEvent<'_, Node<M>>) {
+impl<P: Described> Observer<P> for StepCount {
+    fn event(&mut self, at_ns: u64, number: u64, _event: WorldEvent<'_, P>) {
         if at_ns <= self.at_ns {
             self.last_event = number;
         }
     }
 
-    fn stepped(&mut self, at_ns: u64, _number: u64, _nodes: &dyn Nodes<Node<M>>) {
+    fn stepped(&mut self, at_ns: u64, _number: u64, _nodes: &dyn Nodes<P>) {
         self.has_passed |= at_ns > self.at_ns;
         self.steps += u64::from(!self.has_passed);
     }
@@ -92,12 +139,12 @@ impl Glance {
     }
 }
 
-impl<M: StateMachine> Observer<Node<M>> for Glance {
-    fn event(&mut self, at_ns: u64, _number: u64, _event: WorldEvent<'_, Node<M>>) {
+impl<P: Described> Observer<P> for Glance {
+    fn event(&mut self, at_ns: u64, _number: u64, _event: WorldEvent<'_, P>) {
         self.event_at_ns = at_ns;
     }
 
-    fn stepped(&mut self, _at_ns: u64, number: u64, nodes: &dyn Nodes<Node<M>>) {
+    fn stepped(&mut self, _at_ns: u64, number: u64, nodes: &dyn Nodes<P>) {
         self.steps += 1;
         let StepCount { at_ns, steps, last_event, has_passed } = self.counted;
         if self.steps == steps {
@@ -118,6 +165,7 @@ mod tests {
     use std::collections::BTreeMap;
     use std::sync::Arc;
 
+    use squall_raft::node::Node;
     use squall_raft::observation::Observation;
 
     use super::*;
@@ -169,7 +217,8 @@ mod tests {
             let mut expected: BTreeMap<u64, u64> = (1..=3).map(|node| (node, 0)).collect();
             expected.extend(commits.0.iter().filter(|(then_ns, ..)| *then_ns <= at_ns).map(|(_, node, index)| (*node, *index)));
             let state = state_at(at_ns);
-            let commit_index = |state: &NodeState| state.view.as_ref().map_or(0, |view| view.commit_index);
+            let commit_index =
+                |state: &NodeState| state.view.as_ref().and_then(|view| view.fields["commit_index"].as_u64()).unwrap_or(0);
             assert_eq!(state.nodes.iter().map(|state| (state.node, commit_index(state))).collect::<BTreeMap<_, _>>(), expected);
             assert_eq!((state.at_ns, state.later_events, state.after_end), (at_ns, 0, at_ns == u64::MAX));
         }

@@ -8,8 +8,6 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde::{Deserialize, Serialize};
 use squall_checkers::violation::{Evidence, Violation};
-use squall_raft::applier::StateMachine;
-use squall_raft::node::Node;
 use squall_raft::process::{Label, MessageLabel};
 
 use crate::disk::FaultOutcome;
@@ -17,6 +15,7 @@ use crate::plan::Plan;
 use crate::run::record::causes::{Causes, with_causes};
 use crate::run::record::text::Clients;
 use crate::scenario::Nanos;
+use crate::system::Described;
 use crate::world::{Observer, WorldEvent};
 
 /// The most lines that are kept. The record says how many are missing.
@@ -190,13 +189,13 @@ impl Recorder {
     }
 
     /// The line of an event that may be one of the last. The wrong answer to a client has one, other answers that arrive have none.
-    fn last_line<S: StateMachine>(&self, at_ns: u64, number: u64, event: &WorldEvent<'_, Node<S>>) -> Option<String> {
+    fn last_line<P: Described>(&self, at_ns: u64, number: u64, event: &WorldEvent<'_, P>) -> Option<String> {
         match self.until_ns {
             Some(until_ns) if at_ns > until_ns => None,
             Some(until_ns) if at_ns == until_ns && matches!(event, WorldEvent::ReplyDelivered { .. }) => {
                 Some(self.clients.line_anyway(at_ns, number, event))
             }
-            _ => self.clients.line(at_ns, number, event),
+            _ => self.clients.line_of(at_ns, number, event),
         }
     }
 
@@ -207,8 +206,8 @@ impl Recorder {
     }
 }
 
-impl<S: StateMachine> Observer<Node<S>> for Recorder {
-    fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, Node<S>>) {
+impl<P: Described> Observer<P> for Recorder {
+    fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, P>) {
         match event {
             WorldEvent::Sent { from, to, message, fate, .. } => {
                 let label = message.label();

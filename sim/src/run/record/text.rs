@@ -4,20 +4,15 @@
 
 use std::fmt::{self, Write};
 
-use bytes::Bytes;
-use squall_raft::applier::StateMachine;
-use squall_raft::node::Node;
-use squall_raft::node::request::{Reply, Request};
-use squall_raft::process::DiskOp;
+use squall_raft::process::{DiskOp, Label as _};
 
 #[expect(deprecated, reason = "it stays for those who use it")]
 pub use crate::deprecated::Reported;
 use crate::disk::FaultOutcome;
 use crate::plan::Plan;
+use crate::system::Described;
+pub use crate::systems::squall::words::{line, name};
 use crate::world::{ClientId, WorldEvent};
-
-/// The most bytes of a payload that are shown.
-const PAYLOAD_SHOWN: usize = 48;
 
 /// A virtual time as seconds with nine digits.
 #[derive(Clone, Copy, Debug)]
@@ -40,23 +35,22 @@ impl Clients {
         Self(plan.clients.iter().map(|client| client.id).collect())
     }
 
-    /// As [`line()`], with these numbers.
-    #[must_use]
-    pub fn line<S: StateMachine>(&self, at_ns: u64, number: u64, event: &WorldEvent<'_, Node<S>>) -> Option<String> {
+    /// The line of an event. `None` if the event only repeats another line in other words.
+    pub(crate) fn line_of<P: Described>(&self, at_ns: u64, number: u64, event: &WorldEvent<'_, P>) -> Option<String> {
         let (line, importance) = self.any_line(at_ns, number, event);
         (importance == Ok(Importance::Main)).then_some(line)
     }
 
     /// The line of an event, even if others have none.
-    pub(super) fn line_anyway<S: StateMachine>(&self, at_ns: u64, number: u64, event: &WorldEvent<'_, Node<S>>) -> String {
+    pub(crate) fn line_anyway<P: Described>(&self, at_ns: u64, number: u64, event: &WorldEvent<'_, P>) -> String {
         self.any_line(at_ns, number, event).0
     }
 
-    fn any_line<S: StateMachine>(
+    fn any_line<P: Described>(
         &self,
         at_ns: u64,
         number: u64,
-        event: &WorldEvent<'_, Node<S>>,
+        event: &WorldEvent<'_, P>,
     ) -> (String, Result<Importance, fmt::Error>) {
         let mut line = format!("{} #{number:<6} ", Seconds(at_ns));
         // Writing into a string cannot fail.
@@ -69,15 +63,8 @@ impl Clients {
     }
 }
 
-/// The line of an event. `None` if the event only repeats another line in other words.
-#[must_use]
-pub fn line<S: StateMachine>(at_ns: u64, number: u64, event: &WorldEvent<'_, Node<S>>) -> Option<String> {
-    Clients::default().line(at_ns, number, event)
-}
-
 /// An event in words, even if it has no line of its own.
-#[must_use]
-pub fn name<S: StateMachine>(event: &WorldEvent<'_, Node<S>>) -> String {
+pub(crate) fn name_of<P: Described>(event: &WorldEvent<'_, P>) -> String {
     let mut name = String::new();
     let _ = describe(&mut name, event, &Clients::default());
     name
@@ -92,14 +79,10 @@ enum Importance {
     Aside,
 }
 
-fn describe<S: StateMachine>(
-    out: &mut String,
-    event: &WorldEvent<'_, Node<S>>,
-    clients: &Clients,
-) -> Result<Importance, fmt::Error> {
+fn describe<P: Described>(out: &mut String, event: &WorldEvent<'_, P>, clients: &Clients) -> Result<Importance, fmt::Error> {
     match event {
         WorldEvent::Sent { from, to, message, fate, .. } => {
-            write!(out, "n{from} -> n{to} {message}")?;
+            write!(out, "n{from} -> n{to} {}", P::message(message))?;
             let lost = match (fate.cut, fate.lost) {
                 (true, _) => " (cut)",
                 (false, true) => " (lost)",
@@ -110,22 +93,22 @@ fn describe<S: StateMachine>(
             write!(out, "{lost}{late}{twice}")?;
         }
         WorldEvent::Delivered { from, to, message, sent, copy } => {
-            write!(out, "n{to} <- n{from} {} (#{sent}{})", message.body.kind(), if *copy { ", copy" } else { "" })?;
+            write!(out, "n{to} <- n{from} {} (#{sent}{})", message.label().kind, if *copy { ", copy" } else { "" })?;
         }
         WorldEvent::Dropped { from, to, message, sent, why } => {
-            write!(out, "n{to} <- n{from} {} (#{sent}) dropped: {why:?}", message.body.kind())?;
+            write!(out, "n{to} <- n{from} {} (#{sent}) dropped: {why:?}", message.label().kind)?;
         }
-        WorldEvent::Observed { node, observation } => write!(out, "n{node} {observation}")?,
+        WorldEvent::Observed { node, observation } => write!(out, "n{node} {}", P::observation(observation))?,
         WorldEvent::DiskStarted { node, what, .. } => write!(out, "n{node} disk: {}", DiskOpText(what))?,
         WorldEvent::DiskDone { node, what, result, .. } => match result {
             Ok(_) => write!(out, "n{node} disk: {} done", DiskOpText(what))?,
             Err(error) => write!(out, "n{node} disk: {} failed: {error}", DiskOpText(what))?,
         },
         WorldEvent::Requested { client, handle, to, request, .. } => {
-            write!(out, "c{} -> n{to} request {} {}", clients.number(*client), handle.0, Requested(request))?;
+            write!(out, "c{} -> n{to} request {} {}", clients.number(*client), handle.0, P::request(request))?;
         }
         WorldEvent::Replied { client, handle, from, reply, .. } => {
-            write!(out, "n{from} -> c{} answer {} {}", clients.number(*client), handle.0, Answered(reply))?;
+            write!(out, "n{from} -> c{} answer {} {}", clients.number(*client), handle.0, P::reply(reply))?;
         }
         WorldEvent::RequestDropped { client, handle, to, why, .. } => {
             write!(out, "c{} -> n{to} request {} dropped: {why:?}", clients.number(*client), handle.0)?;
@@ -166,7 +149,7 @@ fn describe<S: StateMachine>(
         WorldEvent::RepliedToNobody { from, id, .. } => return aside(write!(out, "n{from} answers {} to nobody", id.0)),
         WorldEvent::ReplyDelivered { client, from, handle, reply, .. } => {
             let (client, handle) = (clients.number(*client), handle.0);
-            return aside(write!(out, "c{client} takes answer {handle} of n{from}: {}", Answered(reply)));
+            return aside(write!(out, "c{client} takes answer {handle} of n{from}: {}", P::reply(reply)));
         }
         WorldEvent::ReplyDropped { client, from, handle, .. } => {
             return aside(write!(out, "answer {} of n{from} to c{} dropped", handle.0, clients.number(*client)));
@@ -213,54 +196,6 @@ impl fmt::Display for DiskOpText<'_> {
             DiskOp::Remove { file } => write!(f, "remove {file}"),
             DiskOp::Truncate { file, len } => write!(f, "truncate {file} to {len}"),
             DiskOp::List => f.write_str("list"),
-        }
-    }
-}
-
-/// Bytes of a client. Long ones are cut: the beginning tells values apart.
-struct Payload<'a>(&'a Bytes);
-
-impl fmt::Display for Payload<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self(bytes) = self;
-        if bytes.len() <= PAYLOAD_SHOWN {
-            write!(f, "{bytes:?}")
-        } else {
-            write!(f, "{:?}.. ({} bytes)", bytes.slice(..PAYLOAD_SHOWN), bytes.len())
-        }
-    }
-}
-
-struct Requested<'a>(&'a Request);
-
-impl fmt::Display for Requested<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            Request::Register => f.write_str("register"),
-            Request::Command { session, sequence, command, .. } => {
-                write!(f, "session {session} command {sequence} {}", Payload(command))
-            }
-            Request::Query { query } => write!(f, "query {}", Payload(query)),
-            Request::Campaign => f.write_str("campaign"),
-            other => write!(f, "{other:?}"),
-        }
-    }
-}
-
-struct Answered<'a>(&'a Reply);
-
-impl fmt::Display for Answered<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.0 {
-            Reply::Registered { session } => write!(f, "session {session}"),
-            Reply::Applied { index, output } => write!(f, "applied at {index}: {}", Payload(output)),
-            Reply::Answered { applied, output } => write!(f, "read at {applied}: {}", Payload(output)),
-            Reply::Refused(why) => write!(f, "refused: {why:?}"),
-            Reply::Unknown => f.write_str("unknown"),
-            Reply::SessionExpired => f.write_str("session expired"),
-            Reply::Forgotten => f.write_str("forgotten"),
-            Reply::Campaigning => f.write_str("campaigning"),
-            other => write!(f, "{other:?}"),
         }
     }
 }

@@ -1,0 +1,57 @@
+//! Shortens the times in a failure's text to three digits. Traces and records keep the exact ones.
+
+/// The units of times in messages, with their nanoseconds. Longer names come first.
+const UNITS: [(&str, u128); 5] = [(" ns", 1), ("ns", 1), ("us", 1_000), ("ms", 1_000_000), ("s", 1_000_000_000)];
+
+/// Rounds each time in a text: seconds to three decimals, and shorter spans to three digits. Quoted texts stay as they are.
+pub(super) fn times(text: &str) -> String {
+    let (mut out, mut rest) = (String::new(), text);
+    while let Some(first) = rest.chars().next() {
+        let is_of_word = |c: char| c.is_alphanumeric() || "._/-".contains(c);
+        let len = match time(rest) {
+            Some((ns, len)) if !rest[len..].starts_with(char::is_alphanumeric) => {
+                out += &rounded(ns);
+                rest = &rest[len..];
+                continue;
+            }
+            _ if first == '"' || first == '`' => rest[1..].find(first).map_or(1, |at| at + 2),
+            _ if is_of_word(first) => rest.find(|c| !is_of_word(c)).unwrap_or(rest.len()),
+            _ => first.len_utf8(),
+        };
+        out += &rest[..len];
+        rest = &rest[len..];
+    }
+    out
+}
+
+/// The time with which a text begins, in nanoseconds, and the length of its text.
+fn time(text: &str) -> Option<(u128, usize)> {
+    let (number, rest) = text.split_at(text.find(|c: char| !c.is_ascii_digit() && c != '.')?);
+    let (unit, unit_ns) = UNITS.into_iter().find(|(unit, _)| rest.starts_with(unit))?;
+    let (whole, decimals) = number.split_once('.').unwrap_or((number, ""));
+    let digits = u128::from(format!("{whole}{decimals}").parse::<u64>().ok()?);
+    Some((digits * unit_ns / 10_u128.checked_pow(decimals.len().try_into().ok()?)?, number.len() + unit.len()))
+}
+
+fn rounded(ns: u128) -> String {
+    let step = if ns >= 1_000_000_000 { 1_000_000 } else { 10_u128.pow(ns.max(1).ilog10().saturating_sub(2)) };
+    crate::scenario::Nanos(u64::try_from((ns + step / 2) / step * step).unwrap_or(u64::MAX)).to_string()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn times_get_three_digits_and_all_else_stays() {
+        for (text, brief) in [
+            ("since 9359305899 ns, for 1234567 ns.", "since 9.359s, for 1.23ms."),
+            ("9.466960067s #12797  n2 (999999 ns)", "9.467s #12797  n2 (1ms)"),
+            ("latency 312.345us to 10ms, 0 ns", "latency 312us to 10ms, 0s"),
+        ] {
+            assert_eq!(super::times(text), brief);
+        }
+        for text in ["seeds/a-12345678s.ron", "put \"12345678 ns\" and `1234567ns`", "12345678 nsx", "1.2.3s, ü 7", "12345 syncs"]
+        {
+            assert_eq!(super::times(text), text);
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! The words for a process and its events, and the facts by which a trace finds causes.
+//!
+//! Not here: the lines of a trace ([`crate::run::text`]), and the search for causes (`run::record::causes`).
+
+use std::fmt;
+
+use squall_raft::process::Process;
+use squall_raft::types::{LocalTime, NodeId};
+
+/// A node's own state, for people and for programs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct View {
+    /// Sentences without their subject, which is the node.
+    pub lines: Vec<String>,
+    /// The same as the fields of a JSON object.
+    pub fields: serde_json::Value,
+}
+
+/// The fields by which an answer names its question.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Question {
+    /// The node that asks.
+    pub asker: NodeId,
+    /// Any numbers that the question and its answer share.
+    pub numbers: [u64; 4],
+}
+
+/// The earlier input for which a message may have waited.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Waits {
+    /// The message follows from the input right before it.
+    #[default]
+    Nothing,
+    /// The message answers the last input at once, so that question is closed.
+    Refusal,
+    /// The message asks for a vote, once the sender's campaign is durable.
+    Campaign,
+    /// The message tells of the commit of this index.
+    Commit(u64),
+    /// The message answers this question, once the sender's disk has synced.
+    Answer(Question),
+}
+
+/// The part of a message in chains of causes.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Meaning {
+    /// The question in it, if the answer may have to wait for the disk.
+    pub asks: Option<Question>,
+    /// True if it carries its sender's commit index.
+    pub tells_commit: bool,
+    /// The reason why it leaves only now.
+    pub waits: Waits,
+}
+
+/// The observations that take part in chains of causes.
+#[derive(Clone, Copy, Debug)]
+pub enum Reported {
+    /// An operator has told the node to campaign.
+    Ordered,
+    /// The node has voted for itself.
+    Campaigns,
+    /// The node has committed up to this index.
+    Committed(u64),
+}
+
+/// A process whose events can be shown.
+#[expect(unused_variables, reason = "the names of a hook's arguments describe them")]
+pub trait Described: Process {
+    /// A message in words.
+    fn message(message: &Self::Message) -> impl fmt::Display;
+
+    /// A request in words.
+    fn request(request: &Self::Request) -> impl fmt::Display;
+
+    /// An answer in words.
+    fn reply(reply: &Self::Reply) -> impl fmt::Display;
+
+    /// An observation in words, as a sentence without its subject.
+    fn observation(observation: &Self::Observation) -> impl fmt::Display;
+
+    /// The size of a message on a link with a limited rate.
+    fn payload_bytes(message: &Self::Message) -> u64;
+
+    /// The node's state at a time of its clock. `None` while it reads its disk.
+    fn view(&self, now: Option<LocalTime>) -> Option<View>;
+
+    /// The part of a message in chains of causes.
+    fn meaning(message: &Self::Message) -> Meaning {
+        Meaning::default()
+    }
+
+    /// The part of a node's observation in chains of causes.
+    fn reported(node: NodeId, observation: &Self::Observation) -> Option<Reported> {
+        None
+    }
+}

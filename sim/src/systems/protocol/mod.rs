@@ -1,0 +1,100 @@
+//! Puts a protocol of your own under the storm.
+//!
+//! A [`Protocol`] is one node of a replicated key-value store. It takes requests, messages and timeouts, and acts through an [`Io`].
+//! The storm draws faults and operations from a scenario file. It demands that the answers are linearizable, and that a healed
+//! cluster answers again.
+//!
+//! ```no_run
+//! use squall_sim::protocol::{Io, Protocol, Request, Store};
+//!
+//! /// Node 1 keeps everything in its memory, so it loses writes when it is killed.
+//! #[derive(Debug, Default)]
+//! struct Forgetful(Store);
+//!
+//! impl Protocol for Forgetful {
+//!     type Message = ();
+//!     type Record = ();
+//!
+//!     fn start(_: Vec<()>, io: &mut Io<'_, Self>) -> Self {
+//!         if io.me() == 1 {
+//!             io.leads(1);
+//!         }
+//!         Self::default()
+//!     }
+//!
+//!     fn request(&mut self, request: Request, io: &mut Io<'_, Self>) {
+//!         match io.me() {
+//!             1 => io.answer(request.id, self.0.apply(&request.operation)),
+//!             _ => io.redirect(request.id, Some(1)),
+//!         }
+//!     }
+//! }
+//!
+//! fn main() -> std::process::ExitCode {
+//!     squall_sim::protocol::main::<Forgetful>("forgetful", &["leader-crash"])
+//! }
+//! ```
+
+mod caller;
+pub(crate) mod erased;
+mod io;
+mod journal;
+mod node;
+mod store;
+pub(crate) mod system;
+
+use std::fmt::Debug;
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+
+pub use self::io::Io;
+pub use self::store::{Answer, Id, Operation, Request, Store};
+pub use crate::harness::protocol::main;
+pub use crate::scenario::Capability;
+
+/// One node of a protocol. It must be deterministic: all that it knows of time and chance comes from its [`Io`].
+///
+/// A node need not be `Clone`. Its `Debug` text is its state in `replay --state-at` and in failures of progress.
+#[expect(unused_variables, reason = "the names of the arguments describe them")]
+pub trait Protocol: Debug + Sized + 'static {
+    /// A message between nodes. Traces show its `Debug` text, and the trace hash covers that text.
+    type Message: Clone + Debug + 'static;
+
+    /// A record in a node's journal, which survives crashes.
+    type Record: Serialize + DeserializeOwned;
+
+    /// Set it if the protocol carries out a write only once, however often its [`Id`] comes. Clients then repeat writes that got
+    /// no answer, and the network duplicates requests. Otherwise they give such a write up, and its outcome is unknown.
+    const DEDUPLICATES: bool = false;
+
+    /// The faults and conditions that the protocol does not claim to survive. They are left out of each run, and counted.
+    const CANNOT: &'static [Capability] = &[];
+
+    /// The names of its own [marks](Io::mark), which scenarios may list in `sometimes`.
+    const MARKS: &'static [&'static str] = &[];
+
+    /// Starts a node with the records of its journal, oldest first. All that were [written](Self::written) are among them, and
+    /// later ones may be.
+    fn start(records: Vec<Self::Record>, io: &mut Io<'_, Self>) -> Self;
+
+    /// Takes a client's request. It may be answered in any later call.
+    fn request(&mut self, request: Request, io: &mut Io<'_, Self>);
+
+    /// Takes a message from another node.
+    fn message(&mut self, from: u64, message: Self::Message, io: &mut Io<'_, Self>) {}
+
+    /// Called at the time that was last given to [`Io::wake_after`].
+    fn timer(&mut self, io: &mut Io<'_, Self>) {}
+
+    /// Called for each record of [`Io::write`] when it is durable, in their order.
+    fn written(&mut self, record: Self::Record, io: &mut Io<'_, Self>) {}
+
+    /// Checks a rule over all nodes that run, each behind its number. It is called after each event.
+    ///
+    /// # Errors
+    /// A sentence that says what is wrong. The run then fails.
+    fn invariant(nodes: &[(u64, &Self)]) -> Result<(), String> {
+        Ok(())
+    }
+}

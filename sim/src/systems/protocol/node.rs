@@ -1,0 +1,235 @@
+//! The process that runs one node of a user's protocol, with its journal and the requests that wait at it.
+//!
+//! A process can be cloned although the user's node cannot. It keeps all calls since its start, and a clone repeats them on a new node
+//! when it first needs one. Not here: the user's types (`erased`).
+
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+use std::fmt;
+use std::rc::Rc;
+
+use squall_raft::hash_encoding::{HashEncode, Sink};
+use squall_raft::process::{Boot, Effect, Effects, Input, Label, Lane, MessageLabel, OpId, Process, RequestId};
+use squall_raft::shared::SharedVec;
+use squall_raft::types::{LocalTime, NodeId};
+
+use super::erased::{Call, Context, Letter, Reply, Report, Running, Wish};
+use super::journal::{Journal, Progress};
+use super::system::OwnProtocol;
+use super::{Id, Request};
+use crate::scenario::{Nanos, Range};
+use crate::system::{Described, View};
+
+/// The most characters of a message or a state in a line of text.
+const SHOWN_MAX: usize = 300;
+
+/// The settings of a node.
+#[derive(Clone)]
+pub struct Config {
+    pub(super) protocol: OwnProtocol,
+    pub(super) me: u64,
+    pub(super) nodes: u64,
+    pub(super) election_timeout: Range<Nanos>,
+}
+
+/// One process.
+#[derive(Clone)]
+pub struct Host {
+    protocol: OwnProtocol,
+    context: Context,
+    journal: Journal,
+    last_op: OpId,
+    /// The latest copy of each request that has no answer yet.
+    open: BTreeMap<Id, RequestId>,
+    /// The context and the records with which the node was started. `None` while the journal is being read.
+    start: Option<Rc<(Context, Vec<String>)>>,
+    calls: SharedVec<(LocalTime, Call)>,
+    node: Unshared,
+}
+
+/// The user's node. A clone has none yet.
+#[derive(Default)]
+struct Unshared(OnceCell<Box<dyn Running>>);
+
+impl Clone for Unshared {
+    fn clone(&self) -> Self {
+        Self::default()
+    }
+}
+
+impl Host {
+    /// The user's node. `None` while the journal is being read.
+    pub(super) fn node(&self) -> Option<&dyn Running> {
+        let (context, records) = self.start.as_deref()?;
+        let repeat = || {
+            let context = &mut context.clone();
+            let mut node = self.protocol.guard.call("in `start`", || self.protocol.code.start(records, context));
+            for (now, call) in self.calls.iter() {
+                context.now = *now;
+                self.protocol.guard.call(call.place(), || node.call(call.clone(), context));
+                context.wishes.clear();
+            }
+            node
+        };
+        Some(&**self.node.0.get_or_init(repeat))
+    }
+
+    fn start(&mut self, records: Vec<String>) {
+        let first = self.context.clone();
+        self.context.wishes.push(Wish::Report(Report::Started(records.len())));
+        let node = self.protocol.guard.call("in `start`", || self.protocol.code.start(&records, &mut self.context));
+        (self.node, self.start) = (Unshared(node.into()), Some(Rc::new((first, records))));
+    }
+
+    /// Calls the node. An input that comes before its start is lost.
+    fn call(&mut self, call: Call) {
+        self.node();
+        let Some(node) = self.node.0.get_mut() else { return };
+        self.calls.push((self.context.now, call.clone()));
+        self.protocol.guard.call(call.place(), || node.call(call, &mut self.context));
+    }
+
+    fn take_request(&mut self, ticket: RequestId, request: Request) {
+        self.open.insert(request.id, ticket);
+        match self.start {
+            Some(_) => self.call(Call::Request(request)),
+            None => self.context.wishes.push(Wish::Reply(request.id, Reply::Redirect(None))),
+        }
+    }
+
+    fn carry_out(&mut self, out: &mut Effects<Self>) {
+        for wish in self.context.wishes.drain(..) {
+            match wish {
+                Wish::Send(to, message) => out.push(Effect::Send { to: NodeId(to), message }),
+                Wish::Write(record) => self.journal.append(record),
+                Wish::Reply(id, reply) => {
+                    if let Some(to) = self.open.remove(&id) {
+                        out.push(Effect::Reply { to, reply });
+                    }
+                }
+                Wish::Report(report) => out.observe(report),
+            }
+        }
+        if let Some(what) = self.journal.next_op() {
+            self.last_op.seq += 1;
+            out.push(Effect::Disk { op: self.last_op, what });
+        }
+    }
+}
+
+impl Process for Host {
+    type Config = Config;
+    type Message = Letter;
+    type Request = Request;
+    type Reply = Reply;
+    type Observation = Report;
+
+    fn boot(Config { protocol, me, nodes, election_timeout }: Config, boot: Boot, out: &mut Effects<Self>) -> Self {
+        let Boot { now, entropy, number } = boot;
+        let mut host = Self {
+            protocol,
+            context: Context { me, nodes, election_timeout, now, entropy, draws: 0, wake_at: None, wishes: Vec::new() },
+            journal: Journal::new(),
+            last_op: OpId { boot: number, seq: 0 },
+            open: BTreeMap::new(),
+            start: None,
+            calls: SharedVec::default(),
+            node: Unshared::default(),
+        };
+        host.carry_out(out);
+        host
+    }
+
+    fn handle(&mut self, now: LocalTime, input: Input<Self>, out: &mut Effects<Self>) {
+        self.context.now = now;
+        match input {
+            Input::Timer => {
+                self.context.wake_at = None;
+                self.call(Call::Timer);
+            }
+            Input::Message { from, message } => self.call(Call::Message(from.0, message)),
+            Input::Request { id, request } => self.take_request(id, request),
+            Input::Requests(requests) => requests.into_iter().for_each(|(id, request)| self.take_request(id, request)),
+            Input::DiskDone { result, .. } => match self.journal.done(result) {
+                Ok(Progress::Nothing) => {}
+                Ok(Progress::Recovered(records)) => self.start(records),
+                Ok(Progress::Written(records)) => records.into_iter().for_each(|record| self.call(Call::Written(record))),
+                Err(_) => return out.push(Effect::Halt { reason: "an operation of its journal has failed" }),
+            },
+        }
+        self.carry_out(out);
+    }
+
+    fn deadline(&self) -> Option<LocalTime> {
+        self.context.wake_at
+    }
+}
+
+impl Described for Host {
+    fn message(message: &Letter) -> impl fmt::Display {
+        shortened(&message.text)
+    }
+
+    fn request(request: &Request) -> impl fmt::Display {
+        shortened(&format!("#{} {:?}", request.id.number, request.operation))
+    }
+
+    fn reply(reply: &Reply) -> impl fmt::Display {
+        shortened(&format!("{reply:?}"))
+    }
+
+    fn observation(report: &Report) -> impl fmt::Display {
+        match report {
+            Report::Started(records) => format!("has read {records} records"),
+            Report::Role(role, epoch) => format!("is {role} of epoch {epoch}"),
+            Report::Mark(name) => format!("reaches the mark {name}"),
+        }
+    }
+
+    fn payload_bytes(message: &Letter) -> u64 {
+        message.text.len() as u64
+    }
+
+    fn view(&self, _: Option<LocalTime>) -> Option<View> {
+        let node = self.node()?;
+        let state = self.protocol.guard.call("while it is shown", || format!("{node:?}"));
+        Some(View { lines: vec![format!("is {}", shortened(&state))], fields: serde_json::json!({ "state": state }) })
+    }
+}
+
+/// Cuts a long text. Its digest stays, so that two lines which differ never look equal.
+fn shortened(text: &str) -> String {
+    let Some((end, _)) = text.char_indices().nth(SHOWN_MAX) else { return text.to_owned() };
+    let mut digest = squall_raft::digest::Digest::new(0);
+    digest.bytes(text.as_bytes());
+    format!("{}.. ({} bytes, digest {:x})", &text[..end], text.len(), digest.value())
+}
+
+impl Label for Letter {
+    fn label(&self) -> MessageLabel {
+        MessageLabel { kind: self.kind, term: 0, last_index: 0 }
+    }
+
+    fn lane(&self) -> Lane {
+        Lane::Control
+    }
+}
+
+impl HashEncode for Letter {
+    fn encode<S: Sink>(&self, sink: &mut S) {
+        sink.bytes(self.text.as_bytes());
+    }
+}
+
+/// These types enter the trace hash by their `Debug` text.
+macro_rules! hash_as_text {
+    ($($type:ty),+) => {$(
+        impl HashEncode for $type {
+            fn encode<S: Sink>(&self, sink: &mut S) {
+                sink.bytes(format!("{self:?}").as_bytes());
+            }
+        }
+    )+};
+}
+
+hash_as_text!(Request, Reply, Report);

@@ -1,0 +1,86 @@
+//! The operations of a protocol's clients, their answers, and a store that gives the right ones.
+//!
+//! Not here: the model that judges the answers ([`squall_checkers::model::kv`]).
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// The name of an operation. All attempts at it have the same one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Id {
+    /// The client.
+    pub client: u64,
+    /// The number of the operation within that client. A client may have several under way, so they may arrive in any order.
+    pub number: u64,
+}
+
+/// A request of a client.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Request {
+    /// The name under which it is answered.
+    pub id: Id,
+    /// Its operation.
+    pub operation: Operation,
+}
+
+/// An operation on one key. A scenario's `mix` says how often each kind comes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "the variants describe their fields")]
+pub enum Operation {
+    /// Reads the value. The answer is [`Answer::Value`].
+    Get { key: String },
+    /// Sets the value. The answer is [`Answer::Done`].
+    Put { key: String, value: String },
+    /// Adds to the end of the value, which begins empty. The answer is [`Answer::Done`].
+    Append { key: String, value: String },
+    /// Sets the value if it is the expected one. The answer is [`Answer::Changed`].
+    Cas { key: String, expected: Option<String>, value: String },
+    /// Removes the key. The answer is [`Answer::Changed`].
+    Delete { key: String },
+}
+
+impl Operation {
+    /// Returns whether it changes nothing.
+    #[must_use]
+    pub const fn is_read(&self) -> bool {
+        matches!(self, Self::Get { .. })
+    }
+}
+
+/// The answer to an [`Operation`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Answer {
+    /// The write has taken effect.
+    Done,
+    /// The value, or `None` if the key has none.
+    Value(Option<String>),
+    /// True if the operation has set or removed a value.
+    Changed(bool),
+}
+
+/// A key-value store in memory, for protocols that replicate a state machine.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Store(BTreeMap<String, String>);
+
+impl Store {
+    /// Carries out an operation.
+    pub fn apply(&mut self, operation: &Operation) -> Answer {
+        match operation.clone() {
+            Operation::Get { key } => return Answer::Value(self.0.get(&key).cloned()),
+            Operation::Put { key, value } => drop(self.0.insert(key, value)),
+            Operation::Append { key, value } => self.0.entry(key).or_default().push_str(&value),
+            Operation::Cas { key, expected, value } => {
+                let is_expected = self.0.get(&key) == expected.as_ref();
+                self.0.extend(is_expected.then_some((key, value)));
+                return Answer::Changed(is_expected);
+            }
+            Operation::Delete { key } => return Answer::Changed(self.0.remove(&key).is_some()),
+        }
+        Answer::Done
+    }
+}

@@ -1,0 +1,232 @@
+//! A user's protocol as a system under test.
+//!
+//! A healed cluster must answer a write and a read that began after the healing, if its clients try any. Then no operation may stay
+//! open. Not here: the protocol's process (`node`), and its test target (`harness::protocol`).
+
+use std::sync::Arc;
+
+use squall_checkers::format::jsonl;
+use squall_checkers::history::{History, Outcome};
+use squall_checkers::model::kv::{Input, Kv};
+use squall_checkers::violation::{Property, Violation};
+use squall_raft::membership::Configuration;
+use squall_raft::types::NodeId;
+
+use super::Capability;
+use super::caller::Client;
+use super::erased::{Claims, Code, Report};
+use super::node::{Config, Host};
+use crate::arena::Arena;
+use crate::campaign::single::How;
+use crate::harness::guard::Guard;
+use crate::plan::Plan;
+use crate::run::settings::{self, SettingsError};
+use crate::run::sight::Sight;
+use crate::run::{Parts, Run};
+use crate::scenario::{Nanos, What};
+use crate::system::{Judging, Standing, System, Watcher};
+use crate::world::{Observer, WorldEvent};
+
+/// The faults that no protocol meets. They need our engine's messages, files or operators, or damage that a journal cannot survive.
+const NEVER: [Capability; 12] = [
+    Capability::MessageKinds,
+    Capability::LyingFsync,
+    Capability::BitRot,
+    Capability::RotAt,
+    Capability::Misdirection,
+    Capability::Wipe,
+    Capability::Renewal,
+    Capability::Slip,
+    Capability::Campaign,
+    Capability::HandOver,
+    Capability::Members,
+    Capability::Snapshot,
+];
+
+/// A protocol, for the runs of one seed.
+#[derive(Clone)]
+pub struct OwnProtocol {
+    pub(super) code: Arc<dyn Code>,
+    pub(crate) claims: Claims,
+    pub(crate) guard: Arc<Guard>,
+}
+
+impl OwnProtocol {
+    pub(crate) fn new(name: &str, code: Arc<dyn Code>) -> Self {
+        Self { claims: code.claims(), code, guard: Guard::new(name) }
+    }
+
+    /// The same protocol with a guard of its own.
+    pub(crate) fn anew(&self) -> Self {
+        Self::new(&self.guard.name, Arc::clone(&self.code))
+    }
+
+    pub(crate) fn cannot(&self) -> Vec<Capability> {
+        [&NEVER, self.claims.cannot].concat()
+    }
+}
+
+/// Passes a protocol's reports on.
+#[derive(Clone)]
+pub struct Judge {
+    sight: Sight,
+    guard: Arc<Guard>,
+}
+
+impl Judging<Host> for Judge {
+    fn sight(&self) -> &Sight {
+        &self.sight
+    }
+
+    fn sight_mut(&mut self) -> &mut Sight {
+        &mut self.sight
+    }
+}
+
+impl Observer<Host> for Judge {
+    fn event(&mut self, at_ns: u64, _: u64, event: WorldEvent<'_, Host>) {
+        if let WorldEvent::Observed { node: NodeId(node), observation } = event {
+            let before = self.sight.cluster.get(node).map(|view| (view.role, view.term));
+            match *observation {
+                Report::Started(_) => self.sight.came_up(node, 0),
+                Report::Role(role, epoch) if before != Some((role, epoch)) => self.sight.became(node, epoch, role),
+                Report::Role(..) => {}
+                Report::Mark(name) => _ = self.guard.marks().insert(name.to_owned()),
+            }
+        }
+        self.sight.event(at_ns, &event);
+    }
+}
+
+impl System for OwnProtocol {
+    type Process = Host;
+    type Spec = Kv;
+    type Caller = Client;
+    type Judge = Judge;
+    type State = ();
+
+    fn boot<A: Arena<Host>>(
+        &self,
+        plan: Arc<Plan>,
+        how: How,
+        observer: &mut Watcher<'_, Self>,
+    ) -> Result<Run<Self, A>, SettingsError> {
+        let (mut plan, cannot) = (Arc::unwrap_or_clone(plan), self.cannot());
+        let mut ignored = leave_out_conditions(&mut plan, &cannot);
+        ignored.extend(plan.engine.changed().into_iter().filter(|name| *name != "election_timeout"));
+        let (nodes, election_timeout) = (plan.nodes, plan.engine.election_timeout);
+        let nodes = (1..=nodes).map(|me| (NodeId(me), Config { protocol: self.clone(), me, nodes, election_timeout })).collect();
+        let mut settings = settings::world(&plan);
+        if !self.claims.deduplicates {
+            settings.client_links.duplicate_ppm = 0;
+        }
+        let parts = Parts { system: self.clone(), state: (), nodes, settings, cannot };
+        let judge = |plan: &Plan, watch| Judge { sight: Sight::new(plan, watch), guard: Arc::clone(&self.guard) };
+        let (mut run, outputs) = Run::assemble(Arc::new(plan), how.options, parts, judge);
+        run.faults.ignores(ignored);
+        run.begin(outputs, observer);
+        Ok(run)
+    }
+
+    fn spec(&self) -> Option<Kv> {
+        Some(Kv)
+    }
+
+    fn history_text<A: Arena<Host>>(run: &Run<Self, A>) -> Option<String> {
+        let history = History::new(run.history.iter().cloned().collect()).ok()?;
+        Some(jsonl::write(&Kv, "kv", &history, &vec![None; run.history.len()]))
+    }
+
+    fn audit<A: Arena<Host>>(run: &mut Run<Self, A>) {
+        let found = judge_nodes(run, 1, &[]).err().map(|found| Violation::new(Property::StateMachineSafety, found));
+        run.sight_mut().found_by("invariant", found);
+    }
+
+    fn voters<A: Arena<Host>>(run: &Run<Self, A>) -> Vec<Configuration> {
+        Vec::from_iter(Configuration::of_voters(run.arena.node_ids()))
+    }
+
+    fn progress<A: Arena<Host>>(run: &Run<Self, A>) -> u64 {
+        run.totals.completed - run.totals.reads
+    }
+
+    fn lets_clients_stop<A: Arena<Host>>(run: &Run<Self, A>) -> bool {
+        unserved(run).is_none() || run.clients.iter().all(crate::run::clients::Client::is_finished)
+    }
+
+    fn standing<A: Arena<Host>>(run: &mut Run<Self, A>, _: &mut Watcher<'_, Self>) -> Standing {
+        let bound_ns = run.plan.settle_election_timeouts.saturating_mul(run.plan.engine.election_timeout.high.0);
+        let open = || run.clients.iter().find_map(|client| Some((client.id(), client.unanswered()?.0 + 1)));
+        let missing = unserved(run).map(|kind| format!("no {kind} that began after the healing is answered"));
+        let missing =
+            missing.or_else(|| open().map(|(client, number)| format!("operation {number} of client {client} has no outcome")));
+        let violation =
+            |what| Violation::new(Property::Liveness, format!("{} after the faults have ended, {what}", Nanos(bound_ns)));
+        Standing {
+            verdict: missing.map(violation).map_or(Ok(()), Err),
+            is_overdue: run.arena.now() - run.healed_at_ns >= bound_ns,
+        }
+    }
+}
+
+/// Checks the protocol's invariant. An arena lends one node at a time, so this collects them from the number `next` on by recursion.
+fn judge_nodes<A: Arena<Host>>(
+    run: &Run<OwnProtocol, A>,
+    next: u64,
+    before: &[(u64, &dyn super::erased::Running)],
+) -> Result<(), String> {
+    if next > run.plan.nodes {
+        return run.system.guard.call("in `invariant`", || run.system.code.invariant(before));
+    }
+    let with_it = |host: &Host| Some(judge_nodes(run, next + 1, &[before, &[(next, host.node()?)]].concat()));
+    run.arena.with_process(NodeId(next), with_it).flatten().unwrap_or_else(|| judge_nodes(run, next + 1, before))
+}
+
+/// The kind of operation, if any, that clients have tried since the healing without a single answer.
+fn unserved<A: Arena<Host>>(run: &Run<OwnProtocol, A>) -> Option<&'static str> {
+    let is_late = |at_ns: Option<u64>| at_ns >= Some(run.healed_at_ns);
+    let is_served = |is_read| {
+        run.clients
+            .iter()
+            .map(|client| client.caller())
+            .any(|client| is_late(if is_read { client.read_ns } else { client.wrote_ns }))
+    };
+    // A refusal is no answer, or a protocol that refuses everything would pass.
+    let was_tried = |is_read| {
+        let mut failed = run.history.iter().filter(|operation| !matches!(operation.outcome, Outcome::Ok(_)));
+        failed.any(|operation| is_late(Some(operation.invoked_at)) && matches!(operation.input, Input::Get { .. }) == is_read)
+    };
+    [(false, "write"), (true, "read")]
+        .into_iter()
+        .find(|(is_read, _)| !is_served(*is_read) && was_tried(*is_read))
+        .map(|(_, kind)| kind)
+}
+
+/// Removes the conditions of links and clocks that a protocol cannot meet. Returns the names of those that the plan had.
+fn leave_out_conditions(plan: &mut Plan, cannot: &[Capability]) -> Vec<&'static str> {
+    let mut ignored = Vec::new();
+    let mut leaves_out = |capability: Capability, is_used: bool| {
+        let is_left_out = is_used && cannot.contains(&capability);
+        ignored.extend(is_left_out.then_some(capability.name()));
+        is_left_out
+    };
+    let weather = [Capability::Loss, Capability::Duplication, Capability::Reordering];
+    let network = &mut plan.network;
+    for (capability, ppm) in
+        weather.into_iter().zip([&mut network.loss_ppm, &mut network.duplicate_ppm, &mut network.reorder_ppm])
+    {
+        if leaves_out(capability, *ppm > 0) {
+            *ppm = 0;
+        }
+    }
+    // A fault that asks for nothing else is counted when it would begin.
+    for fault in plan.faults.iter_mut().filter(|fault| fault.what.asks_for().iter().any(|asked| !cannot.contains(asked))) {
+        if let What::Link { loss_ppm, duplicate_ppm, reorder_ppm, .. } = &mut fault.what {
+            for (capability, ppm) in weather.into_iter().zip([loss_ppm, duplicate_ppm, reorder_ppm]) {
+                ppm.take_if(|_| leaves_out(capability, true));
+            }
+        }
+    }
+    plan.clocks.retain(|_| !leaves_out(Capability::ClockRate, true));
+    ignored
+}

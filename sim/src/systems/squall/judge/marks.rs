@@ -1,0 +1,78 @@
+//! The marks of our engine that need a record of earlier events.
+//!
+//! Not here: the marks of any system ([`crate::run::sight::marks`]), and those that a single report shows (`reports`).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use squall_raft::limit::Limit;
+use squall_raft::message::{Body, Message};
+
+use crate::run::sight::marks::Marks;
+use crate::run::sight::position;
+use crate::scenario::Mark;
+
+/// The records behind these marks.
+#[derive(Clone, Debug)]
+pub(crate) struct EngineMarks {
+    /// For each sender and each receiver: the term of the last entries that were sent, and their highest index.
+    sent: Vec<Vec<(u64, u64)>>,
+    /// Commands that will be sent again after their answer, by session and number.
+    late: BTreeSet<(u64, u64)>,
+    /// The mark of each limit that has bound, because it is slow to find.
+    of_limits: BTreeMap<Limit, Option<Mark>>,
+}
+
+impl EngineMarks {
+    pub fn new(nodes: u64) -> Self {
+        let row = Vec::from_iter((0..nodes).map(|_| (0, 0)));
+        Self { sent: vec![row.clone(); row.len()], late: BTreeSet::new(), of_limits: BTreeMap::new() }
+    }
+
+    /// Records that an answered command of a session will be sent again.
+    pub fn sent_late(&mut self, session: u64, sequence: u64) {
+        self.late.insert((session, sequence));
+    }
+
+    pub fn sent(&mut self, from: u64, to: u64, message: &Message, marks: &mut Marks) {
+        marks.hit_if(matches!(message.body, Body::Forward { .. }), Mark::ProposalForwarded);
+        if let Body::Append { entries, .. } = &message.body
+            && let (Some(first), Some(last)) = (entries.first(), entries.last())
+            && let Some(before) = self.sent.get_mut(position(from)).and_then(|row| row.get_mut(position(to)))
+        {
+            let term = message.envelope.term.0;
+            marks.hit_if(before.0 == term && first.id.index.0 <= before.1, Mark::EntriesResent);
+            *before = if before.0 == term { (term, before.1.max(last.id.index.0)) } else { (term, last.id.index.0) };
+        }
+    }
+
+    /// Records that a command of a session arrived again.
+    pub fn deduplicated(&self, session: u64, sequence: u64, marks: &mut Marks) {
+        marks.hit(Mark::CommandDeduplicated);
+        marks.hit_if(self.late.contains(&(session, sequence)), Mark::LateDuplicateRefused);
+    }
+
+    /// Records that a limit begins to bind.
+    pub fn limit_bound(&mut self, limit: Limit, marks: &mut Marks) {
+        if let Some(mark) = *self.of_limits.entry(limit).or_insert_with(|| mark_of(limit)) {
+            marks.hit(mark);
+        }
+    }
+}
+
+/// The mark of a limit has the same name, such as `sessions_bound` for `sessions_max`.
+fn mark_of(limit: Limit) -> Option<Mark> {
+    let name = limit.name().trim_end_matches("_max");
+    [name, name.trim_end_matches("_bytes")].into_iter().find_map(|name| Mark::from_name(&format!("{name}_bound")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// No scenario reaches the limit on answers: clients wait for few answers at once.
+    #[test]
+    fn every_limit_has_a_mark_except_one() {
+        let without: Vec<_> = Limit::ALL.into_iter().filter(|limit| mark_of(*limit).is_none()).collect();
+        assert_eq!(without, [Limit::SessionAnswers]);
+    }
+}

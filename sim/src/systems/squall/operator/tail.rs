@@ -1,0 +1,81 @@
+//! The last batch of the log on a disk, which a drive without protection against power losses may lose.
+//!
+//! Not here: whether a cluster promises to survive that ([`super::slips`]).
+
+use squall_raft::process::DiskOp;
+use squall_raft::store::format::SegmentId;
+use squall_raft::store::reader::{Frame, Record};
+use squall_raft::types::LogId;
+
+use super::rot::{each_frame, segments};
+use crate::disk::{Disk, Stamp};
+
+/// The last whole batch of a log.
+pub(crate) struct Tail {
+    segment: SegmentId,
+    frame: Frame,
+    is_newest: bool,
+}
+
+impl Tail {
+    /// Finds it in the newest segment that has a batch.
+    pub fn of(disk: &Disk) -> Option<Self> {
+        segments(disk).into_iter().rev().enumerate().find_map(|(later_segments, (segment, content))| {
+            let mut last = None;
+            each_frame(content, |frame| last = Some(frame));
+            Some(Self { segment, frame: last?, is_newest: later_segments == 0 })
+        })
+    }
+
+    /// Its number. The first batch of a log has the number 1.
+    pub const fn number(&self) -> u64 {
+        self.frame.header.sequence
+    }
+
+    /// True if the log has written nothing behind it. The header of a later segment would vouch for it.
+    pub fn is_last_write(&self) -> bool {
+        self.is_newest && !self.frame.records.iter().any(|record| matches!(record, Record::Sealed { .. }))
+    }
+
+    /// Its last entry, unless it also has a term, a vote or a purge.
+    pub fn last_of_plain_entries(&self) -> Option<LogId> {
+        let last = |last: Option<LogId>, record: &Record| match record {
+            Record::Entry(entry) => Some(Some(entry.id)),
+            Record::Intact(run) => Some(run.iter().last().map(|(id, _)| id)),
+            Record::Truncate { .. } => Some(last),
+            Record::HardState(_) | Record::Damaged(_) | Record::Purge { .. } | Record::Sealed { .. } => None,
+        };
+        self.frame.records.iter().try_fold(None, last)?
+    }
+
+    /// The disk as it would be if this batch had never been written.
+    pub fn removed_from(&self, disk: &Disk) -> Option<Disk> {
+        let (file, mut disk) = (self.segment.file_name(), disk.with_room());
+        let len = disk.promised(&file)?.len();
+        let cut = DiskOp::Truncate { file: file.clone(), len: self.frame.offset };
+        for what in [cut, DiskOp::Allocate { file: file.clone(), len }, DiskOp::Sync { file }] {
+            disk.execute(&what, Stamp::default()).ok()?;
+        }
+        Some(disk)
+    }
+}
+
+/// The promised entries on a disk, as far as its segments have them. They are read here and not taken from the judge, because
+/// a run must be the same without checks.
+pub(crate) fn entries(disk: &Disk) -> Vec<LogId> {
+    let mut log: Vec<LogId> = Vec::new();
+    for (_, content) in segments(disk) {
+        each_frame(content, |frame| {
+            for record in frame.records {
+                match record {
+                    Record::Entry(entry) => log.push(entry.id),
+                    Record::Intact(run) => log.extend(run.iter().map(|(id, _)| id)),
+                    Record::Truncate { last } => log.retain(|id| id.index <= last),
+                    Record::Purge { through } if log.last().is_none_or(|last| last.index < through.index) => log.push(through),
+                    Record::HardState(_) | Record::Damaged(_) | Record::Purge { .. } | Record::Sealed { .. } => {}
+                }
+            }
+        });
+    }
+    log
+}

@@ -1,0 +1,141 @@
+//! The engine's events as text, and their parts in chains of causes.
+//!
+//! Not here: the lines of a trace ([`crate::run::text`]), and the state of a node ([`super::view`]).
+
+use std::fmt;
+
+use bytes::Bytes;
+use squall_raft::applier::StateMachine;
+use squall_raft::message::{Body, Message};
+use squall_raft::node::Node;
+use squall_raft::node::request::{Reply, Request};
+use squall_raft::observation::Observation;
+use squall_raft::process::Label as _;
+use squall_raft::types::{LocalTime, NodeId};
+
+use crate::run::text::{Clients, name_of};
+use crate::system::{Described, Meaning, Question, Reported, View, Waits};
+use crate::world::WorldEvent;
+
+/// The most bytes of a payload that are shown.
+const PAYLOAD_SHOWN: usize = 48;
+
+impl<M: StateMachine> Described for Node<M> {
+    fn message(message: &Message) -> impl fmt::Display {
+        message
+    }
+
+    fn request(request: &Request) -> impl fmt::Display {
+        Requested(request)
+    }
+
+    fn reply(reply: &Reply) -> impl fmt::Display {
+        Answered(reply)
+    }
+
+    fn observation(observation: &Observation) -> impl fmt::Display {
+        observation
+    }
+
+    fn payload_bytes(message: &Message) -> u64 {
+        message.payload_bytes()
+    }
+
+    fn view(&self, now: Option<LocalTime>) -> Option<View> {
+        super::view::of(self, now)
+    }
+
+    fn meaning(message: &Message) -> Meaning {
+        let envelope = message.envelope;
+        // The last number is the last index of an append, and 0 for a vote.
+        let question = |asker, end| Question { asker, numbers: [envelope.term.0, envelope.session.into(), envelope.round, end] };
+        let asked = |end| Some(question(envelope.from.node, end));
+        let (asks, waits) = match message.body {
+            Body::Append { .. } => (asked(message.label().last_index), Waits::Nothing),
+            Body::RequestVote { .. } => (asked(0), Waits::Campaign),
+            Body::Heartbeat { commit } => (None, Waits::Commit(commit.0)),
+            Body::Appended { matched } => (None, Waits::Answer(question(envelope.to.node, matched.0))),
+            Body::Vote { granted: true } => (None, Waits::Answer(question(envelope.to.node, 0))),
+            Body::Rejected { .. } | Body::HeartbeatAck { .. } | Body::Vote { granted: false } => (None, Waits::Refusal),
+            _ => (None, Waits::Nothing),
+        };
+        Meaning { asks, tells_commit: matches!(message.body, Body::Append { .. } | Body::Heartbeat { .. }), waits }
+    }
+
+    fn reported(node: NodeId, observation: &Observation) -> Option<Reported> {
+        match *observation {
+            Observation::CampaignOrdered { .. } => Some(Reported::Ordered),
+            Observation::Voted { candidate, .. } if candidate == node => Some(Reported::Campaigns),
+            Observation::Committed { index, .. } => Some(Reported::Committed(index.0)),
+            _ => None,
+        }
+    }
+}
+
+impl Clients {
+    /// As [`line()`](crate::run::text::line), with these numbers.
+    #[must_use]
+    pub fn line<S: StateMachine>(&self, at_ns: u64, number: u64, event: &WorldEvent<'_, Node<S>>) -> Option<String> {
+        self.line_of(at_ns, number, event)
+    }
+}
+
+/// The line of an event. `None` if the event only repeats another line in other words.
+#[must_use]
+pub fn line<S: StateMachine>(at_ns: u64, number: u64, event: &WorldEvent<'_, Node<S>>) -> Option<String> {
+    Clients::default().line_of(at_ns, number, event)
+}
+
+/// An event in words, even if it has no line of its own.
+#[must_use]
+pub fn name<S: StateMachine>(event: &WorldEvent<'_, Node<S>>) -> String {
+    name_of(event)
+}
+
+/// Bytes of a client. Long ones are cut: the beginning tells values apart.
+struct Payload<'a>(&'a Bytes);
+
+impl fmt::Display for Payload<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self(bytes) = self;
+        if bytes.len() <= PAYLOAD_SHOWN {
+            write!(f, "{bytes:?}")
+        } else {
+            write!(f, "{:?}.. ({} bytes)", bytes.slice(..PAYLOAD_SHOWN), bytes.len())
+        }
+    }
+}
+
+struct Requested<'a>(&'a Request);
+
+impl fmt::Display for Requested<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            Request::Register => f.write_str("register"),
+            Request::Command { session, sequence, command, .. } => {
+                write!(f, "session {session} command {sequence} {}", Payload(command))
+            }
+            Request::Query { query } => write!(f, "query {}", Payload(query)),
+            Request::Campaign => f.write_str("campaign"),
+            other => write!(f, "{other:?}"),
+        }
+    }
+}
+
+struct Answered<'a>(&'a Reply);
+
+impl fmt::Display for Answered<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0 {
+            Reply::Registered { session } => write!(f, "session {session}"),
+            Reply::Applied { index, output } => write!(f, "applied at {index}: {}", Payload(output)),
+            Reply::Answered { applied, output } => write!(f, "read at {applied}: {}", Payload(output)),
+            Reply::Refused(why) => write!(f, "refused: {why:?}"),
+            Reply::Unknown => f.write_str("unknown"),
+            Reply::SessionExpired => f.write_str("session expired"),
+            Reply::Forgotten => f.write_str("forgotten"),
+            Reply::Campaigning => f.write_str("campaigning"),
+            other => write!(f, "{other:?}"),
+        }
+    }
+}

@@ -1,0 +1,72 @@
+//! A protocol in which node 1 does everything, with the mistakes that users make.
+
+use std::time::Duration;
+
+use squall_sim::protocol::{Capability, Io, Protocol, Request, Store};
+
+use crate::systems::mistake;
+
+/// It is not `Clone`.
+#[derive(Debug, Default)]
+pub struct Lone {
+    store: Store,
+    pings: u64,
+}
+
+#[derive(Clone, Debug)]
+pub struct Ping(u128);
+
+impl Protocol for Lone {
+    type Message = Ping;
+    type Record = Request;
+
+    const CANNOT: &'static [Capability] = &[Capability::Pause, Capability::Loss];
+    const MARKS: &'static [&'static str] = &["recovered", "unheard_of"];
+
+    fn start(records: Vec<Request>, io: &mut Io<'_, Self>) -> Self {
+        let mut node = Self::default();
+        if !records.is_empty() {
+            io.mark("recovered");
+        }
+        records.iter().for_each(|request| drop(node.store.apply(&request.operation)));
+        if io.me() == 1 {
+            io.leads(1);
+            io.wake_after(Duration::from_millis(100));
+        }
+        node
+    }
+
+    fn request(&mut self, request: Request, io: &mut Io<'_, Self>) {
+        match mistake() {
+            "lost" => io.redirect(request.id, Some(9)),
+            _ if io.me() != 1 => io.redirect(request.id, Some(1)),
+            "memory" => self.written(request, io),
+            "silent" => {}
+            "refuses" => io.refuse(request.id),
+            "panic" => io.send(1, Ping(0)),
+            "loop" => loop {
+                std::thread::park();
+            },
+            _ => io.write(&request),
+        }
+    }
+
+    fn written(&mut self, request: Request, io: &mut Io<'_, Self>) {
+        io.answer(request.id, self.store.apply(&request.operation));
+    }
+
+    fn timer(&mut self, io: &mut Io<'_, Self>) {
+        let now = if mistake() == "clock" { std::time::UNIX_EPOCH.elapsed().expect("a clock") } else { io.now() };
+        io.send_to_all(Ping(now.as_nanos()));
+        io.wake_after(Duration::from_millis(100));
+    }
+
+    fn message(&mut self, _: u64, Ping(sent): Ping, _: &mut Io<'_, Self>) {
+        self.pings += u64::from(sent > 0);
+    }
+
+    fn invariant(nodes: &[(u64, &Self)]) -> Result<(), String> {
+        let pinged = nodes.iter().find(|(_, node)| node.pings == 2 && mistake() == "pinged");
+        pinged.map_or(Ok(()), |(number, _)| Err(format!("node {number} was pinged twice")))
+    }
+}
