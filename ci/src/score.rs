@@ -120,7 +120,8 @@ fn is_switched_off(source: &str, line: u64) -> bool {
     place <= attribute + 1 + length
 }
 
-/// The table, with rows for files, for parts and for all, and then the survivors. Shares leave equivalent mutants out.
+/// The table, with rows for files, for parts and for all, and then the survivors. The score counts storm and tests together, and
+/// leaves equivalent mutants out.
 #[must_use]
 pub fn table(mutants: &[Mutant]) -> String {
     let mut rows: BTreeMap<(usize, &str), [usize; 4]> = BTreeMap::new();
@@ -130,11 +131,12 @@ pub fn table(mutants: &[Mutant]) -> String {
             rows.entry(row).or_default()[mutant.fate as usize] += 1;
         }
     }
-    let mut out = "| code | storm | only tests | survived | equivalent |\n| --- | --- | --- | --- | --- |\n".to_owned();
+    let mut out =
+        "| code | storm | only tests | survived | equivalent | score |\n| --- | --- | --- | --- | --- | --- |\n".to_owned();
     for ((_, name), [storm, tests, survived, equivalent]) in rows {
-        let share = 100 * storm / (storm + tests + survived).max(1);
+        let score = 100 * (storm + tests) / (storm + tests + survived).max(1);
         // Writing into a string cannot fail.
-        let _ = writeln!(out, "| {name} | {storm} ({share} %) | {tests} | {survived} | {equivalent} |");
+        let _ = writeln!(out, "| {name} | {storm} | {tests} | {survived} | {equivalent} | {score} % |");
     }
     let mut times: Vec<u64> =
         mutants.iter().filter(|mutant| mutant.fate == Fate::Storm).map(|mutant| mutant.noticed_ms).collect();
@@ -170,7 +172,7 @@ mod tests {
         judge(&mut mutants, &report(&["a", "c", "g"].map(|id| (id, "Killed", ""))), Fate::Tests).expect("a report");
         let table = table(&mutants);
         let sums =
-            "| core | 2 (50 %) | 1 | 1 | 1 |\n| unsimulated files | 0 (0 %) | 1 | 0 | 0 |\n| all | 2 (40 %) | 2 | 1 | 1 |\n";
+            "| core | 2 | 1 | 1 | 1 | 75 % |\n| unsimulated files | 0 | 1 | 0 | 0 | 100 % |\n| all | 2 | 2 | 1 | 1 | 80 % |\n";
         assert!(table.contains(sums) && table.ends_with("\n\nsurvived: d core/io.rs:4: m in p"), "{table}");
     }
 
