@@ -7,7 +7,7 @@
 //! - **Jepsen's log** and its `history.txt`: one line per invocation and return ([`jepsen_log`]).
 //!
 //! Each may be compressed with gzip. [`spelling`] lists the names of each model's operations in all formats. The guide in
-//! `README.md` beside this file has an example of each.
+//! `checkers/docs/formats.md` has an example of each.
 //!
 //! Errors name the file, line and column, what was found and what was expected. These are refused: files that are empty,
 //! cut off, too large for the memory or not text, lines that are not operations, operations of another model, values of
