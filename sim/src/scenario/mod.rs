@@ -1,7 +1,7 @@
 //! Scenarios: descriptions of a cluster, its clients and its faults, written by people in RON.
 //!
 //! A scenario allows ranges of values. A seed draws a [`crate::plan::Plan`] from it, which has fixed values. The guide for
-//! writers is `sim/scenarios/README.md`. This module handles only plain numbers and knows neither arenas nor runs.
+//! writers is `sim/docs/scenarios.md`. This module handles only plain numbers and knows neither arenas nor runs.
 //! Read next: [`schema`], the format of a file; [`fault`], the faults; [`validate`], the rules.
 
 pub mod capability;

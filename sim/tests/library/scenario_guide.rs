@@ -11,7 +11,7 @@ use squall_sim::scenario::{
     Target, What, When,
 };
 
-const GUIDE: &str = include_str!("../../scenarios/README.md");
+const GUIDE: &str = concat!(include_str!("../../docs/scenarios.md"), include_str!("../../docs/exit-codes.md"));
 
 /// The fenced blocks of a language, each with the number of its first line.
 fn blocks(language: &str) -> Vec<(usize, String)> {
@@ -31,13 +31,17 @@ fn blocks(language: &str) -> Vec<(usize, String)> {
     blocks
 }
 
-/// The cells of the first table behind a line that starts with `behind`.
+/// The cells of the first table behind each line that starts with `behind`. A header finds all parts of a split table.
 fn table(behind: &str) -> Vec<Vec<String>> {
-    let start =
-        GUIDE.lines().position(|line| line.starts_with(behind)).unwrap_or_else(|| panic!("no line `{behind}` in the guide"));
-    let rows = GUIDE.lines().skip(start).skip_while(|line| !line.starts_with('|'));
-    let cells = |line: &str| line.trim_matches('|').split(" | ").map(|cell| cell.trim().to_owned()).collect();
-    rows.take_while(|line| line.starts_with('|')).skip(2).map(cells).collect()
+    let mut cells: Vec<Vec<String>> = Vec::new();
+    for (start, _) in GUIDE.lines().enumerate().filter(|(_, line)| line.starts_with(behind)) {
+        let rows = GUIDE.lines().skip(start).skip_while(|line| !line.starts_with('|'));
+        for row in rows.take_while(|line| line.starts_with('|')).skip(2) {
+            cells.push(row.trim_matches('|').split(" | ").map(|cell| cell.trim().to_owned()).collect());
+        }
+    }
+    assert!(!cells.is_empty(), "no table behind `{behind}` in the guide");
+    cells
 }
 
 fn code(cell: &str) -> String {
@@ -74,9 +78,9 @@ fn every_example_is_a_valid_scenario() {
     let blocks = blocks("ron");
     assert!(blocks.len() >= 12, "{}", blocks.len());
     for (line, block) in blocks {
-        let scenario = Scenario::parse("example", &whole(&block)).unwrap_or_else(|error| panic!("README.md:{line}: {error}"));
+        let scenario = Scenario::parse("example", &whole(&block)).unwrap_or_else(|error| panic!("scenarios.md:{line}: {error}"));
         for seed in 0..5 {
-            assert_eq!(Plan::draw("example", &scenario, seed).validate(), Ok(()), "README.md:{line}");
+            assert_eq!(Plan::draw("example", &scenario, seed).validate(), Ok(()), "scenarios.md:{line}");
         }
     }
 }
@@ -92,7 +96,7 @@ fn the_first_example_is_beyond_advice() {
 fn tables_list_the_fields_of_the_schema() {
     let schema: Vec<(&str, BTreeSet<String>)> = vec![
         ("## `Scenario`", names::<Scenario>("(zz: 1)")),
-        ("## `Engine`", names::<Engine>("(zz: 1)")),
+        ("| setting |", names::<Engine>("(zz: 1)")),
         ("## `Limits`", names::<Limits>("(zz: 1)")),
         ("## `Kv`", names::<Kv>("(zz: 1)")),
         ("### `Load`", names::<Load>("Zz")),
@@ -106,11 +110,11 @@ fn tables_list_the_fields_of_the_schema() {
         ("The fields of `DiskOp`", names::<When>("DiskOp(zz: 1)")),
         ("| event |", names::<Event>("Zz")),
         ("### Targets", names::<Target>("Zz")),
-        ("### `what`", names::<What>("Zz")),
+        ("| fault |", names::<What>("Zz")),
         ("| cut |", names::<Cut>("Zz")),
         ("| message |", MessageKind::all().map(|kind| format!("\"{kind}\"")).collect()),
         ("| expect |", names::<Expect>("Zz")),
-        ("## Marks", Mark::ALL.iter().map(|mark| mark.name().to_owned()).collect()),
+        ("| mark |", Mark::ALL.iter().map(|mark| mark.name().to_owned()).collect()),
         ("| property |", Property::ALL.iter().map(|(name, _)| (*name).to_owned()).collect()),
     ];
     for (heading, fields) in schema {
@@ -120,7 +124,7 @@ fn tables_list_the_fields_of_the_schema() {
 
 #[test]
 fn marks_and_properties_are_described_as_in_the_code() {
-    for row in table("## Marks") {
+    for row in table("| mark |") {
         assert_eq!(Mark::from_name(&code(&row[0])).unwrap().describe(), row[1]);
     }
     for row in table("| property |") {
@@ -177,7 +181,7 @@ fn every_field_has_an_example() {
 fn every_field_with_a_range_takes_choices_and_no_list() {
     let sections = [
         ("## `Scenario`", "", ""),
-        ("## `Engine`", "engine: (", ")"),
+        ("| setting |", "engine: (", ")"),
         ("## `Limits`", "engine: (limits: (", "))"),
         ("## `Network`", "network: (", ")"),
         ("## `Disk`", "disk: (", ")"),
@@ -224,7 +228,7 @@ fn defaults_are_as_documented() {
         }
     }
     same::<Scenario>("## `Scenario`", "nodes: 5, safety: \"5s\", clients: [], ");
-    same::<Engine>("## `Engine`", "");
+    same::<Engine>("| setting |", "");
     same::<Limits>("## `Limits`", "");
     same::<Kv>("## `Kv`", "");
     same::<Mix>("### `Mix`", "");
