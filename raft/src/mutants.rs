@@ -1,7 +1,7 @@
 //! Mutants: planted bugs, mostly of real systems, to measure how well the simulator and the checkers find bugs.
 //!
 //! Compiled only with the feature `mutants`. At most one is active in a node. It is chosen at run time, so one build
-//! serves for all of them. The catalogue is `sim/bugs/README.md`.
+//! serves for all of them. The catalogue is `sim/docs/mutants.md`.
 
 #[expect(deprecated, reason = "it stays for those who use it")]
 pub use crate::deprecated::Bug;

@@ -1,6 +1,6 @@
 //! The behaviour of mutants that let sessions expire wrongly; compiled only with the feature `mutants`.
 //!
-//! Not here: their catalogue (`sim/bugs/README.md`).
+//! Not here: their catalogue (`sim/docs/mutants.md`).
 
 use super::session::Sessions;
 use super::{Applier, StateMachine};

@@ -1,7 +1,7 @@
 //! The behaviour of mutants that does not fit into one line; compiled only with the feature `mutants`.
 //!
 //! Mutants of one line stand in the code that they change.
-//! Not here: their catalogue (`sim/bugs/README.md`).
+//! Not here: their catalogue (`sim/docs/mutants.md`).
 
 use super::membership::Members;
 use super::role::Leader;

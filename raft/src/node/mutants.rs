@@ -1,6 +1,6 @@
 //! The behaviour of mutants that take snapshots wrongly; compiled only with the feature `mutants`.
 //!
-//! Not here: their catalogue (`sim/bugs/README.md`).
+//! Not here: their catalogue (`sim/docs/mutants.md`).
 
 use super::snapshots::Snapshots;
 use super::{Node, NodePhase};

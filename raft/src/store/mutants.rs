@@ -1,6 +1,6 @@
 //! Faulty replacements for correct code, called beside it. Compiled only with the feature `mutants`.
 //!
-//! Not here: the catalogue of mutants (`sim/bugs/README.md`).
+//! Not here: the catalogue of mutants (`sim/docs/mutants.md`).
 
 use std::collections::VecDeque;
 
