@@ -177,7 +177,7 @@ impl Core {
         if self.log.is_damaged() {
             self.seek(now, Some(asked), out);
         }
-        if self.lacks.is_some() {
+        if self.lacks.is_some() || self.log.is_damaged() {
             self.ask_for_snapshot(asked, out);
         }
     }

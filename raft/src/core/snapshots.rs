@@ -13,7 +13,8 @@
 //! A follower also asks for a snapshot if it cannot apply a committed entry whose payload is damaged on its disk, and the leader does
 //! not give it the entry, or its disk cannot be repaired ([`super::mending`]). Its answers to heartbeats then come with a
 //! `SnapshotAck` that names the entry by its index. So does a follower whose snapshot is damaged, because nothing else has the
-//! entries before its log. It votes, and does not campaign.
+//! entries before its log. It votes, and does not campaign. An entry that cannot be repaired need not be known as committed: the
+//! leader sends the snapshot once it has applied that entry.
 //!
 //! A follower may tell with a `SnapshotRoom` that it takes more parts before it has answered the first one. Otherwise one part is
 //! under way. Parts are sent again if heartbeats are answered for long and the parts are not.
@@ -288,7 +289,7 @@ impl Core {
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(progress) = leader.progress_mut(answer.from.node) else { return };
         if damaged && progress.snapshot().is_none() {
-            // The follower lacks a committed entry.
+            // The follower lacks an entry.
             let covering = last.index.max(LogIndex(1));
             if newest.index >= covering {
                 progress.begin_repair(newest);
@@ -317,7 +318,10 @@ impl Core {
 
     /// Asks the leader for a snapshot, if this follower cannot go on without one.
     pub(super) fn ask_for_snapshot(&self, asked: Envelope, out: &mut impl Output) {
-        if let Some(lacks) = self.lacks.filter(|_| self.lacks_state() || self.seeks_in_vain() || self.mends_in_vain()) {
+        let lacks = self.lacks.filter(|_| self.lacks_state() || self.seeks_in_vain() || self.mends_in_vain());
+        // It does not acknowledge a damaged entry, so it never learns that the others have committed that one.
+        let blocks = || self.log.lost_behind(self.commit).filter(|_| self.mends_in_vain());
+        if let Some(lacks) = lacks.or_else(blocks) {
             // Without a term, nobody takes it for a snapshot that was damaged on its way.
             let last = LogId { term: Term(0), ..lacks };
             self.answer(asked, Body::SnapshotAck { last, offset: 0, damaged: true }, IoId::NOTHING, out);
