@@ -93,7 +93,11 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             knowing_members(process).filter(is_known).is_some_and(|core| *core.members_at(last.index) != members)
         };
         // Nor does it know them before the state from which it has started, though it may offer an older snapshot.
-        let began_before = |other: &NodeId| self.state.restored.get(other).is_none_or(|restored| *restored <= last.index);
+        // That state is not noted yet for a node that has come up in this step.
+        let began_before = |other: &NodeId| {
+            !self.judge.sight.recovered.contains(&other.0)
+                && self.state.restored.get(other).is_none_or(|restored| *restored <= last.index)
+        };
         let other =
             self.arena.node_ids().filter(began_before).find(|other| self.arena.with_process(*other, differs) == Some(true));
         if let Some(other) = other {

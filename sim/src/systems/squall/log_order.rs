@@ -4,7 +4,7 @@
 //! linearizable if that order respects real time, and a model gives the same answers in it. This takes linear time, also for a
 //! state that cannot be split by keys.
 //!
-//! Not here: the search for any order ([`super::live`]), which needs nothing from the system under test.
+//! Not here: the search for any order ([`crate::run::live`]), which needs nothing from the system under test.
 
 use squall_checkers::history::{Operation, Outcome};
 use squall_checkers::model::Model;

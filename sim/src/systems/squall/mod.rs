@@ -320,7 +320,9 @@ impl<S: Subject> System for S {
     }
 
     fn is_excused<A: Arena<Self::Process>>(run: &Run<S, A>, node: NodeId) -> bool {
-        run.is_left_behind(node)
+        // A node takes a snapshot for damaged after three failed reads, though its media may be intact. Only a leader helps it then.
+        let lacks_state = |process: &Node<S::Machine>| process.core().is_some_and(|core| core.lacks_state());
+        run.is_left_behind(node) || run.arena.with_process(node, lacks_state) == Some(true)
     }
 
     fn heals<A: Arena<Self::Process>>(run: &mut Run<S, A>) {

@@ -45,7 +45,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             self.hosts.iter().enumerate().map(|(at, host)| (host.id, env::address(at))).collect();
         let is_older = self.driver.is_some_and(|driver| driver.is_older(at, boot.number.0.into()));
         let host = &mut self.hosts[at];
-        (host.status, host.is_older) = (Status::Up, is_older);
+        (host.status, host.is_older, host.started_ns) = (Status::Up, is_older, self.shared.now_ns());
         host.server = Arc::default();
         let config = ServerConfig {
             limits: limits(&host.config.raft, self.driver, is_older),

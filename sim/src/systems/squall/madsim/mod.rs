@@ -81,6 +81,9 @@ pub(crate) const CANNOT: &[Capability] = &[
     Capability::Suspend,
 ];
 
+/// A client notices the end of a connection within this time.
+const NOTICE_NS: u64 = 100_000_000;
+
 /// The purpose of a draw.
 #[derive(Clone, Copy)]
 #[repr(u64)]
@@ -108,6 +111,8 @@ struct Host<M: StateMachine + Send + 'static> {
     /// True if this boot runs an older release's network format.
     is_older: bool,
     boot: BootNumber,
+    /// The time of its last start.
+    started_ns: u64,
     clock_offset_ns: u64,
     madsim: madsim::task::NodeId,
     server: Slot<M>,
@@ -182,6 +187,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
                 status: Status::Down,
                 is_older: false,
                 boot: BootNumber(0),
+                started_ns: 0,
                 clock_offset_ns: 0,
                 madsim: machine(at).id(),
                 server: Arc::default(),
@@ -233,6 +239,8 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
     fn await_answers(&mut self) {
         let lost = |gateways: &[Gateway]| gateways.iter().map(Gateway::lost).sum::<u64>();
         let lost_before = lost(&self.gateways);
+        // A client may not have noticed yet that a node has just been restarted.
+        let is_calm = self.hosts.iter().all(|host| host.started_ns + NOTICE_NS < self.shared.now_ns());
         if self.hosts.iter().any(|host| host.status != Status::Up) || self.cuts.values().any(|cuts| *cuts > 0) {
             return;
         }
@@ -255,7 +263,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             self.violation.get_or_insert_with(|| Violation::new(Property::Liveness, found));
         }
         let lost = lost(&self.gateways) - lost_before;
-        if lost > 0 {
+        if lost > 0 && is_calm {
             let found = format!("found {lost} requests that lost their connection, though nothing is in its way");
             self.violation.get_or_insert_with(|| Violation::new(Property::Liveness, found));
         }

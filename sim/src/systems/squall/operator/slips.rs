@@ -301,7 +301,10 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     fn bring_original_back(&mut self, node: NodeId, fault: u32, is_free: bool) -> Option<bool> {
         let (_, original) = self.state.slips.of(node).original.take_if(|(of, _)| *of == fault)?;
         let was_refused = matches!(self.plan.faults.get(fault as usize)?.what, What::CloneMachine { age, .. } if age.low.0 > 0);
-        if was_refused && self.state.slips.impostors.contains(&node.0) {
+        // Nobody refuses a node that is no member. If it has joined again since, the clone has become the member.
+        let has_joined =
+            self.configurations().iter().any(|members| members.incarnation(node) > original.members.incarnation(node));
+        if was_refused && !has_joined && self.state.slips.impostors.contains(&node.0) {
             self.put_folder(node, original, false);
             return Some(true);
         }
