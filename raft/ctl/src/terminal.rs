@@ -50,7 +50,10 @@ pub fn exit_code(code: u8) -> u8 {
 
 /// The same error for the escaped arguments. An error quotes the arguments, so they must be printable.
 #[must_use]
-pub fn escaped_error<P: clap::Parser>(error: clap::Error) -> clap::Error {
-    let arguments = std::env::args_os().map(|argument| shown::name(&argument.to_string_lossy()).into_owned());
+pub fn escaped_error<P: clap::Parser>(
+    error: clap::Error,
+    arguments: impl IntoIterator<Item = std::ffi::OsString>,
+) -> clap::Error {
+    let arguments = arguments.into_iter().map(|argument| shown::name(&argument.to_string_lossy()).into_owned());
     P::try_parse_from(arguments).err().unwrap_or(error)
 }

@@ -60,11 +60,11 @@ pub(crate) fn main_with(command: &'static str, words: Vec<OsString>) -> ExitCode
     if std::env::var_os("SQUALL_UNORDERED").is_some() {
         crate::run::disorder::plant();
     }
-    let cli = match Cli::try_parse_from(words) {
+    let cli = match Cli::try_parse_from(&words) {
         Ok(cli) => cli,
         Err(error) => {
             // Help and version arrive here, too. They are no errors, and neither is a broken pipe while they are printed.
-            let error = terminal::escaped_error::<Cli>(error);
+            let error = terminal::escaped_error::<Cli>(error, words);
             let _ = error.print();
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(USAGE));
         }

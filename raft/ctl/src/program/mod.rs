@@ -63,7 +63,8 @@ impl From<Refused> for Stop {
 /// Runs the command line.
 #[must_use]
 pub fn main() -> ExitCode {
-    let Cli { command, cluster, json } = Cli::try_parse().unwrap_or_else(|error| terminal::escaped_error::<Cli>(error).exit());
+    let Cli { command, cluster, json } =
+        Cli::try_parse().unwrap_or_else(|error| terminal::escaped_error::<Cli>(error, std::env::args_os()).exit());
     let ended = match command {
         Command::Wal { command } => wal::wal(&command).map_err(Stop::from),
         Command::Restore { file, out } => backup::restore(&file, &out).map_err(Stop::from).map(|report| show(&report, json)),
