@@ -10,7 +10,9 @@ pub(super) fn times(text: &str) -> String {
         let is_of_word = |c: char| c.is_alphanumeric() || "._/-".contains(c);
         let len = match time(rest) {
             Some((ns, len)) if !rest[len..].starts_with(char::is_alphanumeric) => {
-                out += &rounded(ns);
+                // The time of an event stays in seconds, so that the lines of a trace keep their columns.
+                let is_of_event = rest[..len].find('.').is_some_and(|at| len - at == ".123456789s".len());
+                out += &if is_of_event { seconds(ns) } else { rounded(ns) };
                 rest = &rest[len..];
                 continue;
             }
@@ -33,6 +35,11 @@ fn time(text: &str) -> Option<(u128, usize)> {
     Some((digits * unit_ns / 10_u128.checked_pow(decimals.len().try_into().ok()?)?, number.len() + unit.len()))
 }
 
+fn seconds(ns: u128) -> String {
+    let ms = (ns + 500_000) / 1_000_000;
+    format!("{}.{:03}s", ms / 1_000, ms % 1_000)
+}
+
 fn rounded(ns: u128) -> String {
     let step = if ns >= 1_000_000_000 { 1_000_000 } else { 10_u128.pow(ns.max(1).ilog10().saturating_sub(2)) };
     crate::scenario::Nanos(u64::try_from((ns + step / 2) / step * step).unwrap_or(u64::MAX)).to_string()
@@ -45,6 +52,7 @@ mod tests {
         for (text, brief) in [
             ("since 9359305899 ns, for 1234567 ns.", "since 9.359s, for 1.23ms."),
             ("9.466960067s #12797  n2 (999999 ns)", "9.467s #12797  n2 (1ms)"),
+            ("2.000000000s and 0.175627563s", "2.000s and 0.176s"),
             ("latency 312.345us to 10ms, 0 ns", "latency 312us to 10ms, 0s"),
         ] {
             assert_eq!(super::times(text), brief);

@@ -11,7 +11,7 @@ use super::output::Stopped;
 use super::program::program;
 use super::progress::Progress;
 use super::{INTERRUPTED, Refused, output, run, shell};
-use crate::campaign::crashpoints::{Part, Point, Walk};
+use crate::campaign::crashpoints::{Facts, Part, Point, Walk};
 use crate::campaign::single::How;
 use crate::campaign::verdict::Verdict;
 use crate::plan::Plan;
@@ -117,10 +117,11 @@ fn again(arguments: &Crashpoints, seed: u64) -> String {
 fn show(scenario: &str, seed: u64, again: &str, walked: &Walk, verdict: Verdict) {
     let Walk { points, recovery_points, facts, failures } = walked;
     println!("{scenario} seed {seed}: {points} crash points, and {recovery_points} in the recoveries from them");
-    println!(
-        "  the run: {} disk operations, {} rotations at a node, {} truncations over segments, {} votes, {} commits",
-        facts.disk_operations, facts.rotations, facts.truncations_over_segments, facts.votes, facts.commits
+    let Facts { disk_operations, rotations, truncations_over_segments, votes, commits } = facts;
+    let of_engine = format!(
+        ", {rotations} rotations at a node, {truncations_over_segments} truncations over segments, {votes} votes, {commits} commits"
     );
+    println!("  the run: {disk_operations} disk operations{}", if program().system().is_engine() { &of_engine } else { "" });
     for (point, violation) in failures {
         println!("\n{point}: {} is violated\n  {}", violation.property.name(), violation.message);
         for because in &violation.evidence {

@@ -32,13 +32,15 @@ pub(super) fn whole(scenarios: &[Named], report: &Report, is_verbose: bool) -> S
     table(by_folder(scenarios, report), report) + &arena(&[], report) + &left_out(report) + &sentence
 }
 
-/// The faults and settings that a user's protocol cannot meet, over all scenarios.
+/// The faults and conditions that a user's protocol cannot meet, over all scenarios.
 fn left_out(report: &Report) -> String {
     let mut counts = BTreeMap::<_, u64>::new();
     for (what, count) in report.tallies.iter().flat_map(|tally| &tally.inexpressible).filter(|_| !program().system().is_engine())
     {
         *counts.entry(what).or_default() += count;
     }
+    // A protocol has none of the engine's settings, so their long list would say little.
+    counts.retain(|what, _| !crate::plan::Engine::names().contains(what));
     let all = Vec::from_iter(counts.iter().map(|(what, count)| format!("{what} {count}"))).join(", ");
     if all.is_empty() { all } else { format!("{} cannot do: {all}\n", program().lacking("")) }
 }

@@ -79,6 +79,13 @@ impl Operations {
 pub(super) fn split(source: &Source, operations: Option<&Operations>, marks: &[&str]) -> Result<(String, Own), ScenarioError> {
     let whole = without_bom(&source.text);
     let text = Text::new(whole);
+    if BUNDLED.iter().any(|(_, bundled)| *bundled == source.text) {
+        // Its marks are tuned to the key-value store, and its expectations to our engine. Some faults decide the end for any system.
+        let keeps_end = operations.is_some() || ["outside_atlas", "Unavailable"].iter().any(|word| whole.contains(word));
+        let tuned: &[&str] = if keeps_end { &["sometimes"] } else { &["sometimes", "never", "expect"] };
+        let fields = Vec::from_iter(tuned.iter().filter_map(|name| text.field(name)).map(|field| text.with_comma(field)));
+        return Ok((blanked(whole, &fields), Own::default()));
+    }
     let (tokens, mut own, mut taken) = (text.tokens(), Own::default(), Vec::new());
     let refuse = |at: usize, expected: String| {
         let token = tokens.get(at).or(tokens.last()).copied().expect("the field was found");
@@ -111,10 +118,6 @@ pub(super) fn split(source: &Source, operations: Option<&Operations>, marks: &[&
         taken.push(text.with_comma(field));
     }
     if let Some(field) = text.field("sometimes").filter(|field| text.punct(field.start + 2) == Some('[')) {
-        // The marks of a bundled scenario are tuned to the key-value store, so another system may miss them.
-        if BUNDLED.iter().any(|(_, bundled)| *bundled == source.text) {
-            return Ok((blanked(whole, &[text.with_comma(field)]), own));
-        }
         for item in text.items(field.start + 2).into_iter().filter(|item| item.len() == 1) {
             let said = text.says(tokens[item.start]);
             let name = ron::from_str::<String>(said).unwrap_or_default();

@@ -98,7 +98,7 @@ fn an_excluded_mark_is_reported_with_its_moment() {
         let said = squall("excluded-mark", &fields.replace("what: Kill(Leader)", "what: Kill(All)"), &["run"], &["--seed", "1"]);
         let at = said.err.split("lists in `never`, at ").nth(1).unwrap_or_else(|| panic!("{said:?}"));
         let last = said.err.split("  beside another build").next().unwrap().lines().next_back().unwrap();
-        assert!(said.code == 11 && (mark != "leader_killed" || at.starts_with("2.000000000s")), "{said:?}");
+        assert!(said.code == 11 && (mark != "leader_killed" || at.starts_with("2.000s")), "{said:?}");
         let (at, last) = (at.lines().next().unwrap(), last.split_whitespace().find(|word| word.ends_with('s')).unwrap());
         assert!(last <= at && at < "3", "{said:?}");
     }

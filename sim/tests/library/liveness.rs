@@ -181,7 +181,7 @@ fn has_outage(faults: &str, expect: &str) -> bool {
         .expect("valid settings");
     let Some(failure) = judged.failure else { return false };
     assert_eq!((failure.property, failure.verdict.code()), (Property::Liveness, 11), "{}", failure.message);
-    assert!(failure.message.starts_with("found an outage"), "{}", failure.message);
+    assert!(failure.message.starts_with("check outages: found an outage"), "{}", failure.message);
     true
 }
 

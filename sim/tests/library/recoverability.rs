@@ -33,7 +33,7 @@ fn a_node_that_gives_up_for_nothing_violates_recoverability() {
     let run = run.expect("valid settings");
     let violation = run.finish(&mut ()).violation.expect("node 2 gives up");
     assert_eq!(violation.property, Property::Recoverability);
-    assert!(violation.message.starts_with("node 2 gave up at "), "{}", violation.message);
+    assert!(violation.message.starts_with("check halts: node 2 gave up at "), "{}", violation.message);
 }
 
 #[test]
