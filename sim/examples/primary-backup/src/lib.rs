@@ -222,10 +222,9 @@ impl Protocol for Node {
             Record::View(view) => io.send(primary, Message::Offer(view, self.log.clone())),
             Record::Part(part) => {
                 self.durable = (part.view, part.from + part.entries.len());
-                match self.stored() {
-                    Some(len) if primary == io.me() => self.count(primary, len, io),
-                    Some(len) => io.send(primary, Message::Has(self.view, Some(len))),
-                    None => {}
+                // A backup tells its length when the next beat comes.
+                if let Some(len) = self.stored() {
+                    self.count(io.me(), len, io);
                 }
             }
         }
