@@ -1,7 +1,24 @@
-//! Worlds in which consensus systems run under simulated clocks, networks and disks.
+//! Runs clusters under simulated clocks, networks and disks, and checks every run. One seed decides everything that happens.
 //!
-//! One seed decides everything that happens in a run. A seed and a [`scenario`] make a [`plan`]. A [`run`] carries the plan out
-//! in an [`arena`], under all checkers. The first arena is the [`world`], a loop of discrete events.
+//! | to test | begin with | feature |
+//! | --- | --- | --- |
+//! | your state machine, on Squall's engine | `Storm` | `harness` |
+//! | a protocol of your own | the module `protocol` | `harness` |
+//! | single seeds, from your own code | [`judge`], as below | |
+//!
+//! ```
+//! use squall_sim::run::subject::KvSubject;
+//! use squall_sim::{How, Plan, Scenario, judge};
+//!
+//! let text = r#"Scenario(nodes: 3, safety: "2s", clients: [Kv()], faults: [(when: At("1s"), what: Kill(Leader))])"#;
+//! let scenario = Scenario::parse("crash.ron", text)?;
+//! let judged = judge(Plan::draw("crash", &scenario, 7).into(), &KvSubject, How::default())?;
+//! assert_eq!(judged.failure, None);
+//! # Ok::<(), Box<dyn std::error::Error>>(())
+//! ```
+//!
+//! A seed and a [`scenario`] make a [`plan`]. A [`run`] carries the plan out in an [`arena`], such as the [`world`]. A [`campaign`]
+//! has many runs. The package's `README.md` is the guide, and its folder `docs` has the reference.
 
 pub mod entropy;
 
