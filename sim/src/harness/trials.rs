@@ -11,7 +11,7 @@ use squall_ctl::shell;
 
 use crate::campaign::panics;
 use crate::campaign::single::{How, Judged};
-use crate::campaign::sweep::{Job, Listener, RUNS_FOR_MARKS, Sums, Sweep};
+use crate::campaign::sweep::{Job, Listener, RUNS_FOR_MARKS, Sums, Sweep, Tally, Untried};
 use crate::cli::program::program;
 use crate::cli::{failures, run, summary};
 use crate::scenario::Source;
@@ -88,6 +88,12 @@ fn scenario(source: &Source, base: u64, count: u64) -> Result<(), Failed> {
             Err(why) => format!("{}  NOT recorded: {why}", failures::describe(judged, &again(judged.plan.seed))),
         }
         .into());
+    }
+    let hits_nobody = |tally: &Tally| tally.leaders == 0 && tally.untried.values().any(|why| *why == Untried::Never);
+    if !system.is_engine() && report.tallies.iter().any(hits_nobody) {
+        return Err(
+            "found a fault that hit nobody, and no leader; expected a call of `io.leads`, or faults with other targets".into()
+        );
     }
     let vacuous = summary::vacuous(&named, &report, &missed);
     if vacuous.is_empty() { Ok(()) } else { Err(format!("{} (SQUALL_SEED={base})", vacuous.trim()).into()) }

@@ -1,7 +1,7 @@
 //! Marks: situations that a campaign must reach at least once. Scenarios list them in `sometimes`.
 //!
 //! A scenario proves nothing if it never reaches its subject. A listed mark that a whole campaign misses is therefore a
-//! failure. Not here: the detection of marks (`run::judge::marks`).
+//! failure. Not here: the detection of marks (`run::sight::marks`, and each system).
 
 use std::fmt;
 

@@ -191,6 +191,7 @@ fn mistakes_in_a_protocol_are_named() {
     ] {
         has(&package.run(("lone", mistake), "squall run --seed 1", code), &[expected]);
     }
+    has(&Package::new("no-leader", CRASHES).run(("lone", "modest"), "", 101), &["expected a call of `io.leads`"]);
     has(&package.run(("lone", "loop"), "squall run --seed 1", 16), &["Lone hangs in `request`"]);
 }
 

@@ -29,7 +29,7 @@ impl Protocol for Lone {
             io.mark("recovered");
         }
         records.iter().for_each(|request| drop(node.store.apply(&request.operation)));
-        if io.me() == 1 {
+        if io.me() == 1 && mistake() != "modest" {
             io.leads(1);
             io.wake_after(Duration::from_millis(100));
         }

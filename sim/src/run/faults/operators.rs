@@ -1,6 +1,6 @@
 //! The orders of operators: how faults of this family become actions.
 //!
-//! Not here: carrying them out (`run::phases::orders`).
+//! Not here: carrying them out (each system).
 
 use super::actions::{Action, Order, Outputs};
 use super::targets::resolve_many;

@@ -5,7 +5,7 @@
 //! during the next starts.
 //!
 //! The log has one change under way. So each trial must end with one of two logs: the one with all unsynced changes, or the one with
-//! none. Not here: whether a node acknowledges too early (`run::judge::shadow`).
+//! none. Not here: whether a node acknowledges too early (`systems::squall::judge::shadow`).
 
 use std::collections::BTreeMap;
 

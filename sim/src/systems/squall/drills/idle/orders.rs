@@ -7,7 +7,7 @@
 //! | a change that takes the votes of all other replicas, and one that gives them back | commit each at once |
 //! | the removal of the leader | commit it, and follow another leader at once |
 //!
-//! Not here: orders among faults (`run::judge::operators`).
+//! Not here: orders among faults (`systems::squall::checks::operators`).
 
 use squall_raft::applier::StateMachine;
 use squall_raft::core::Core;
