@@ -7,18 +7,31 @@ use squall_raft::{BuildError, Failure, Folder, Raft, Snapshot};
 
 use crate::setup::{LIST, LONG, Notes, THREE_VOTERS, assert_says, eventually, folder, hosts, members, notes, three, write};
 
+/// Repeats an order for a node that is starting, and may not have opened its port yet.
+async fn once_it_listens<T>(order: impl AsyncFn() -> Result<T, Failure>) -> Result<T, Failure> {
+    for _ in 0..500 {
+        match order().await {
+            Err(Failure::Address(why)) if why.contains("cannot connect") => {
+                tokio::time::sleep(std::time::Duration::from_millis(20)).await
+            }
+            answer => return answer,
+        }
+    }
+    order().await
+}
+
 #[tokio::test]
 async fn an_operator_adds_demotes_promotes_and_replaces() {
     let hosts = hosts::<5>();
     let rafts = three::<Notes>(&hosts).await;
     let client = hosts[0].client().await;
     let wait = |at: usize| hosts[at].builder::<Notes>().wait_until_added().start();
-    let (fourth, id) = tokio::join!(biased; wait(3), client.add_learner("d:1"));
+    let (fourth, id) = tokio::join!(biased; wait(3), once_it_listens(async || client.add_learner("d:1").await));
     assert_eq!(id, Ok(fourth.as_ref().unwrap().id()));
     assert_eq!(members(&rafts[0]).await, format!("{THREE_VOTERS}, learner d:1"));
     assert_eq!(rafts[1].add("d:1").await, id);
     assert_eq!(rafts[1].add("d:1").await, Err(Failure::Change(ChangeError::Nothing)));
-    let (_fifth, replaced) = tokio::join!(biased; wait(4), rafts[2].replace("a:1", "e:1"));
+    let (_fifth, replaced) = tokio::join!(biased; wait(4), once_it_listens(async || rafts[2].replace("a:1", "e:1").await));
     replaced.unwrap();
     rafts[1].change(Change::default().learner(rafts[1].id())).await.unwrap();
     drop(rafts);
