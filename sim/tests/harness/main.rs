@@ -161,7 +161,7 @@ fn a_protocol_that_cannot_be_cloned_meets_all_commands_and_faults_of_its_journal
         r#"network: (duplicate_ppm: 200_000), sometimes: ["halted_node_came_back"],
         faults: [
             (when: Between("1ms", "99ms"), every: "150ms", lasts: "20ms", what: DiskErrors(who: Node(1))),
-            (when: Between("1ms", "99ms"), every: "150ms", lasts: "20ms", what: FullDisk(who: Node(1))),
+            (when: Between("1ms", "99ms"), every: "150ms", lasts: "20ms", what: FullDisk(who: Node(1), free: (0, 99))),
             (when: Between("1ms", "99ms"), every: ("1ms", "90ms"), lasts: "1ms", what: PowerLoss(Node(1))),
         ],"#,
     );
