@@ -35,7 +35,7 @@ pub mod means {
 
 /// The former name of what a client does.
 #[deprecated(note = "renamed to `ClientAction`")]
-pub type Wish = crate::run::clients::ClientAction;
+pub type Wish<R = squall_raft::node::request::Request> = crate::run::clients::ClientAction<R>;
 
 /// The former name of what clients share.
 #[deprecated(note = "renamed to `ClientContext`")]
