@@ -52,6 +52,7 @@ const ALL_OF_A_RUN: &[Ban] = &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Ex
 /// The bans for each folder. The first matching folder applies.
 const SCOPES: &[(&str, &[Ban])] = &[
     ("raft/src/server/", &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Runtime, Ban::Entropy, Ban::Outside]),
+    ("raft/services/src/", &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Runtime, Ban::Entropy, Ban::Outside]),
     ("raft/src/", ALL_OF_A_RUN),
     ("checkers/src/", ALL_OF_A_RUN),
     ("sim/src/", ALL_OF_A_RUN),

@@ -14,13 +14,15 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("raft/fuzz", &["squall-raft"]),
     // Likewise. Its tests name itself, to turn the program on.
     ("raft/ctl", &["squall-raft", "squall-checkers", "squall-ctl"]),
+    // Likewise. Its tests name itself, to turn the services on, and put them under the storm.
+    ("raft/services", &["squall-raft", "squall-checkers", "squall-services", "squall-sim"]),
     ("raft", &[]),
     // Its tests name itself, to turn the harness on.
     ("sim", &["squall-raft", "squall-ctl", "squall-checkers", "squall-sim"]),
     // This entry comes before `ci`, which contains its folder. It measures the product.
     ("ci/peers", &["squall-raft", "squall-sim"]),
     // Likewise. It measures the handle beside etcd.
-    ("ci/etcd", &["squall-raft"]),
+    ("ci/etcd", &["squall-raft", "squall-services"]),
     // Likewise. It judges mutants of the engine.
     ("ci/storm", &["squall-sim"]),
     // Likewise. It runs the engine beside its last release.

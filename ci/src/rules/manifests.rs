@@ -48,7 +48,7 @@ pub fn checks_overflow(file: &File) -> Vec<Finding> {
     findings
 }
 
-/// Checks that `cargo test` at the root runs the three crates of the product, without the automation. Other workspaces may have
+/// Checks that `cargo test` at the root runs the crates of the product, without the automation. Other workspaces may have
 /// only themselves as a member.
 #[must_use]
 pub fn keeps_default_members(file: &File) -> Vec<Finding> {
@@ -59,11 +59,11 @@ pub fn keeps_default_members(file: &File) -> Vec<Finding> {
         return members.map(|(line, _)| Finding::new(&file.path, line, "members of another workspace", expected)).collect();
     }
     let found: BTreeSet<_> = manifest.strings(&["workspace", "default-members"]).into_iter().collect();
-    if found == BTreeSet::from(["raft", "raft/ctl", "sim", "checkers"]) {
+    if found == BTreeSet::from(["raft", "raft/ctl", "raft/services", "sim", "checkers"]) {
         return Vec::new();
     }
     let line = manifest.get(&["workspace", "default-members"]).map_or(1, |(line, _)| line);
-    vec![Finding::new(&file.path, line, format!("default-members {found:?}"), "raft, raft/ctl, sim and checkers")]
+    vec![Finding::new(&file.path, line, format!("default-members {found:?}"), "raft, raft/ctl, raft/services, sim and checkers")]
 }
 
 /// Checks that features which change runs can be enabled only on the command line, and never by a dependency. Cargo unifies

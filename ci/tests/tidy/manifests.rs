@@ -71,7 +71,9 @@ fn profiles_check_overflow() {
 #[test]
 fn automation_stays_out_of_the_default_members() {
     let rule = manifests::keeps_default_members;
-    let with = |more: &str| format!("[workspace]\ndefault-members = [\"raft\", \"raft/ctl\", \"sim\", \"checkers\"{more}]\n");
+    let with = |more: &str| {
+        format!("[workspace]\ndefault-members = [\"raft\", \"raft/ctl\", \"raft/services\", \"sim\", \"checkers\"{more}]\n")
+    };
     assert_eq!(lines(rule, "Cargo.toml", &with("")), NONE);
     assert_eq!(lines(rule, "Cargo.toml", &with(", \"ci\"")), [2]);
     assert_eq!(lines(rule, "Cargo.toml", "[workspace]\n"), [1]);
