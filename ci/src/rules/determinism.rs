@@ -63,6 +63,7 @@ pub type Edge = (&'static str, &'static [Ban], &'static str);
 
 /// All exceptions. The list should shrink, and each entry must still be needed.
 pub const EDGES: &[Edge] = &[
+    ("raft/services/src/mutants.rs", &[Ban::Outside], "the variable that names a planted bug, in builds for tests only"),
     (
         "raft/src/server/native.rs",
         &[Ban::Clock, Ban::Runtime, Ban::Entropy, Ban::Outside],

@@ -9,3 +9,7 @@ pub mod commit_log;
 
 #[cfg(feature = "objects")]
 pub mod objects;
+
+#[cfg(any(feature = "commit-log", feature = "objects"))]
+#[allow(dead_code)]
+mod mutants;
