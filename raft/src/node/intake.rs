@@ -2,6 +2,8 @@
 //!
 //! Not here: the answers (`answers`), which come later.
 
+use bytes::Bytes;
+
 use super::request::{Refused, Reply, Request};
 use super::{Effects, Node, NodePhase, Running};
 use crate::applier::StateMachine;
@@ -80,6 +82,10 @@ impl<S: StateMachine> Node<S> {
             }
             Request::Status => {
                 out.push(Effect::Reply { to: id, reply: Reply::Status(Box::new(self.status(now))) });
+                return None;
+            }
+            Request::WaitApplied { .. } => {
+                out.push(Effect::Reply { to: id, reply: Reply::Answered { applied: self.applied(), output: Bytes::new() } });
                 return None;
             }
             Request::ReadSnapshot { .. } => {

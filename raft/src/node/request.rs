@@ -79,6 +79,12 @@ pub enum Request {
         /// The offset in its file.
         offset: u64,
     },
+    /// Tell the last entry that this node has applied, as a [`Reply::Answered`] without output. A server first waits a quarter of a
+    /// second at most for an entry.
+    WaitApplied {
+        /// The index of that entry.
+        index: LogIndex,
+    },
 }
 
 /// A node's answer.
@@ -245,6 +251,7 @@ impl HashEncode for Request {
                 sink.pair(12, *offset);
                 sink.pair(last.term.0, last.index.0);
             }
+            Self::WaitApplied { index } => sink.pair(13, index.0),
             Self::Campaign => sink.u64(3),
             Self::Snapshot => sink.u64(4),
             Self::HandOver { to, within_ns } => {

@@ -74,6 +74,8 @@ mod client_connection;
 
 mod listener;
 
+mod progress;
+
 mod pulse;
 
 pub mod client;

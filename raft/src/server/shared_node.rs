@@ -22,6 +22,7 @@ use super::env::{AboutDisk, Env};
 use super::halted::Halted;
 use super::lanes::Lanes;
 use super::limits::Limits;
+use super::progress::Progress;
 use super::report::{self, Leadership, News, Span};
 use super::stats::{Counters, add};
 use super::status::Profile;
@@ -51,6 +52,8 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     pub(super) profile: Profile,
     /// Held while a piece of a backup is read.
     pub(super) backups: Arc<Semaphore>,
+    /// The last entry that the node has applied.
+    pub(super) applied: Arc<Progress>,
     pub(super) counters: Counters,
     #[cfg(feature = "mutants")]
     pub(super) bug: Option<crate::mutants::Mutant>,
@@ -200,6 +203,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             heard_addresses: Mutex::default(),
             profile,
             backups: Arc::new(Semaphore::new(1)),
+            applied: Arc::default(),
             counters: Counters::default(),
             #[cfg(feature = "mutants")]
             bug,
@@ -446,6 +450,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         }
         self.tell_who_leads(now, state);
         state.tap.settled(now, &state.node);
+        self.applied.reach(state.node.applied());
         self.set_alarm(state);
         self.apply_if_due(state);
     }

@@ -1,9 +1,11 @@
-//! Requests that the driver answers without the node's log: the status, pieces of a snapshot for a backup, and the refusal of
-//! commands that the state machine cannot read.
+//! Requests that the driver answers without the node's log: the status, the wait for an entry, pieces of a snapshot for a
+//! backup, and the refusal of commands that the state machine cannot read.
 //!
 //! Not here: the node's part of a status (`node/status.rs`).
 
 use std::sync::Arc;
+
+use bytes::Bytes;
 
 use super::answers::{Answer, ReplyTo};
 use super::breaker::State;
@@ -18,10 +20,13 @@ use crate::node::request::{Refused, Reply, Request};
 use crate::process::{DiskOp, DiskReply};
 use crate::status::{Breaker, Status};
 use crate::store::snapshot::file_name;
-use crate::types::{LogId, NodeId, SessionId};
+use crate::types::{LogId, LogIndex, NodeId, SessionId};
 
 /// The length of a piece of a backup.
 const PIECE_BYTES: u64 = 512 << 10;
+
+/// The longest wait for an entry. The client then asks another member, because this one may be cut off.
+const WAIT_NS: u64 = 250_000_000;
 
 /// The session of a barrier. No session has this id, so its command passes through the log and has no effect.
 pub(super) const NO_SESSION: SessionId = SessionId(0);
@@ -44,6 +49,10 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     pub(super) fn answer_beside(&self, request: Request, reply_to: ReplyTo) -> Option<Asked> {
         let reply = match request {
             Request::Status => Reply::Status(Box::new(self.status())),
+            Request::WaitApplied { index } => {
+                self.wait_applied(index, reply_to);
+                return None;
+            }
             Request::ReadSnapshot { last, offset } => {
                 self.read_snapshot(last, offset, reply_to);
                 return None;
@@ -85,6 +94,18 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if is_address(address) && lock(&self.heard_addresses).insert(member, address.to_owned()).as_deref() != Some(address) {
             self.members_changed.notify_one();
         }
+    }
+
+    fn wait_applied(&self, index: LogIndex, reply_to: ReplyTo) {
+        let (applied, timeout) = (Arc::clone(&self.applied), self.env.pause_until(self.env.now().plus_ns(WAIT_NS)));
+        self.env.spawn(async move {
+            tokio::select! {
+                biased;
+                () = applied.wait_for(index) => {}
+                () = timeout => {}
+            }
+            reply_to.send(Answer::Reply(Reply::Answered { applied: applied.index(), output: Bytes::new() }, None));
+        });
     }
 
     /// Reads one piece at a time, so that backups cannot keep the disk from the node's own snapshots.

@@ -60,6 +60,7 @@ const fn payload_bytes(request: &Request) -> u64 {
         | Request::HandOver { .. }
         | Request::Members
         | Request::Status
+        | Request::WaitApplied { .. }
         | Request::ReadSnapshot { .. } => 0,
     }
 }

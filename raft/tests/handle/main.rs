@@ -6,6 +6,7 @@ mod admin;
 mod calls;
 mod joining;
 mod mistakes;
+mod services;
 mod setup;
 mod told;
 mod versions;

@@ -61,6 +61,8 @@ mod reading;
 
 mod route;
 
+mod tip;
+
 mod window;
 
 use std::collections::BTreeMap;
@@ -79,6 +81,7 @@ pub use self::following::Addresses;
 use self::member::{Attempts, Member};
 pub use self::reading::Reading;
 use self::route::{Next, Route};
+use self::tip::Tip;
 use self::window::{NoNumber, Number, Window};
 use super::Halted;
 use super::client::Options;
@@ -192,6 +195,7 @@ struct ClientState<E: Env> {
     sessions: Vec<Session>,
     /// The number of queries that went to one member after the other.
     turn: AtomicUsize,
+    tip: Tip,
 }
 
 /// A session, which is opened when it is needed, and its commands under way.
@@ -234,6 +238,7 @@ impl<E: Env> ClusterClient<E> {
             rerouted: Notify::new(),
             sessions: (0..sessions).map(session).collect(),
             turn: AtomicUsize::new(0),
+            tip: Tip::default(),
         };
         Self { shared: Arc::new(shared), patience: PATIENCE, reading: Reading::default() }
     }
@@ -325,6 +330,12 @@ impl<E: Env> ClusterClient<E> {
     #[must_use]
     pub fn troubles(&self) -> BTreeMap<NodeId, Trouble> {
         lock(&self.shared.members).iter().filter_map(|member| Some((member.options.node, member.trouble()?))).collect()
+    }
+
+    /// The environment of the client, for the clock and the tasks of code on top of it.
+    #[must_use]
+    pub fn env(&self) -> &E {
+        &self.shared.env
     }
 
     pub(super) fn deadline(&self) -> LocalTime {

@@ -16,7 +16,7 @@ use crate::server::tasks::lock;
 use crate::types::{LocalTime, LogIndex};
 
 /// The pause after all members have been asked in vain.
-const PAUSE_NS: u64 = 50_000_000;
+pub(super) const PAUSE_NS: u64 = 50_000_000;
 
 /// The way in which queries are answered. Each answer reflects every command that was answered before, to any client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -54,14 +54,24 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// [`Failure::OutOfTime`] if no member answers in time.
     pub async fn local_query(&self, query: impl Into<Bytes>) -> Result<(LogIndex, Bytes), Failure> {
-        let (query, until, shared) = (query.into(), self.deadline(), &*self.shared);
+        let answer = self.query_members(self.shared.next_turn(), LogIndex(0), query.into(), self.deadline()).await;
+        answer.map(|(_, applied, output)| (applied, output))
+    }
+
+    /// Asks one member after the other, until one has applied an entry. Returns its turn, too.
+    pub(super) async fn query_members(
+        &self,
+        first: usize,
+        index: LogIndex,
+        query: Bytes,
+        until: LocalTime,
+    ) -> Result<(usize, LogIndex, Bytes), Failure> {
+        let (shared, earlier) = (&*self.shared, &mut Attempts::new());
         let mut patience_ns = Errand::default().patience_ns();
-        let earlier = &mut Attempts::new();
-        let first = shared.next_turn();
         for asked in 1_usize.. {
             let turn = first.wrapping_add(asked - 1);
             match shared.ask_member(turn, patience_ns, until, Request::LocalQuery { query: query.clone() }, earlier).await {
-                Ok(Reply::Answered { applied, output }) => return Ok((applied, output)),
+                Ok(Reply::Answered { applied, output }) if applied >= index => return Ok((turn, applied, output)),
                 Ok(Reply::Refused(Refused::TooLarge)) => return Err(Failure::Refused(Refused::TooLarge)),
                 // All members may be busy with the same slow command.
                 Err(Unanswered::Unknown) => patience_ns = patience_ns.saturating_add(patience_ns / 4),

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::machine::Typed;
 use super::type_name::name_of;
+use super::typed::Typed;
 use super::{Machine, Raft, Raw, Replicated, Role, nanos};
 use crate::applier::StateMachine;
 use crate::config::Config;
@@ -126,11 +126,18 @@ impl<M: Machine> Raft<M> {
     }
 }
 
-impl<S: StateMachine + Send + 'static> Raft<Raw<S>> {
-    /// Like [`Raft::builder`], for a state machine of bytes that has applied nothing. A folder and a cluster keep its `name`, and
-    /// refuse another one.
-    pub fn builder_for(folder: impl Into<PathBuf>, name: &str, machine: S) -> Builder<Raw<S>> {
+impl<M: Replicated> Raft<M> {
+    /// Like [`Raft::builder`], for a state machine of bytes that has applied nothing. `M` is [`Raw`](super::Raw), or a type of one's own
+    /// that gives it [types](Replicated). A folder and a cluster keep its `name`, and refuse another one.
+    pub fn builder_with(folder: impl Into<PathBuf>, name: &str, machine: M::Inner) -> Builder<M> {
         Builder::new(folder.into(), name.to_owned(), machine)
+    }
+}
+
+impl<S: StateMachine + Send + 'static> Raft<Raw<S>> {
+    /// [`Raft::builder_with`] for commands and answers of bytes.
+    pub fn builder_for(folder: impl Into<PathBuf>, name: &str, machine: S) -> Builder<Raw<S>> {
+        Self::builder_with(folder, name, machine)
     }
 }
 

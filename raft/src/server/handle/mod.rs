@@ -3,7 +3,7 @@
 //! [`Raft`] is a [`Server`] and a [`ClusterClient`] whose own member is a direct link. So sessions, repetitions and the search for
 //! the leader are those of every other client. It touches the outside through [`Env`] only, and a simulator can run it.
 //!
-//! Read next: `machine` adapts the types, `builder` and `starting` begin a member, `finding` and `joining` bring it into its
+//! Read next: `machine` has the traits and `typed` adapts them, `builder` and `starting` begin a member, `finding` and `joining` bring it into its
 //! cluster, and `record` remembers that. `reading` serves reads, `events` tells what happens, and `upkeep` keeps addresses right.
 
 mod backup;
@@ -18,6 +18,7 @@ mod reading;
 mod record;
 mod starting;
 mod type_name;
+mod typed;
 mod upkeep;
 
 use std::fmt;
@@ -53,8 +54,8 @@ pub struct Raft<M: Replicated, E: Env = Standard> {
     inner: Arc<Inner<M, E>>,
     /// The member's client, with this handle's time limit.
     client: ClusterClient<E>,
-    /// The lock only makes it `Sync`.
-    _owner: Arc<Mutex<Owner<M, E>>>,
+    /// `None` in the handle of [`Replicated::tend`]. The lock only makes it `Sync`.
+    _owner: Option<Arc<Mutex<Owner<M, E>>>>,
 }
 
 /// A command that took effect.
@@ -113,7 +114,7 @@ impl<M: Replicated, E: Env> Drop for Owner<M, E> {
 
 impl<M: Replicated, E: Env> Clone for Raft<M, E> {
     fn clone(&self) -> Self {
-        Self { inner: Arc::clone(&self.inner), client: self.client.clone(), _owner: Arc::clone(&self._owner) }
+        Self { inner: Arc::clone(&self.inner), client: self.client.clone(), _owner: self._owner.clone() }
     }
 }
 
@@ -192,6 +193,12 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     #[must_use]
     pub fn id(&self) -> NodeId {
         self.inner.id
+    }
+
+    /// The environment of the member, for the clock and the tasks of code beside it.
+    #[must_use]
+    pub fn env(&self) -> &E {
+        &self.inner.env
     }
 
     /// The address at which members and clients reach this member.
@@ -320,6 +327,16 @@ impl<E: Env> ClusterClient<E> {
     /// As [`Self::read`].
     pub async fn read_local<M: Replicated>(&self, query: M::Command) -> Result<Done<M::Answer>, Failure> {
         let (index, answer) = self.local_query(M::encode(query)?).await?;
+        Ok(Done { answer: M::decode(answer).map_err(Failure::Invalid)?, index })
+    }
+
+    /// Like [`Self::read_local`], at a state that includes the entry with an index. It waits for that entry without polling. So a
+    /// stream follows the state by asking for the entry behind that of its last answer.
+    ///
+    /// # Errors
+    /// As [`Self::read`] and [`Self::wait_applied`].
+    pub async fn read_at_least<M: Replicated>(&self, index: LogIndex, query: M::Command) -> Result<Done<M::Answer>, Failure> {
+        let (index, answer) = self.query_at_least(index, M::encode(query)?).await?;
         Ok(Done { answer: M::decode(answer).map_err(Failure::Invalid)?, index })
     }
 }

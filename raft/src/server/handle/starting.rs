@@ -308,7 +308,7 @@ async fn start<M: Replicated, E: Env>(
     let Settings { snapshot_interval, stops_when_removed, role, .. } = settings;
     let upkeep = Upkeep { list: settings.list.clone(), file, snapshot_interval, stops_when_removed };
     let owner = Owner { upkeep: env.spawn(upkeep.run(Arc::clone(&inner))), inner: Arc::clone(&inner) };
-    let raft = Raft { client: inner.client.clone(), inner, _owner: Arc::new(Mutex::new(owner)) };
+    let raft = Raft { client: inner.client.clone(), inner, _owner: Some(Arc::new(Mutex::new(owner))) };
 
     // This waits until the disk is read, and decodes the state.
     match raft.within(Duration::MAX).read_with(Consistency::Local, |_| ()).await {
@@ -322,6 +322,14 @@ async fn start<M: Replicated, E: Env>(
         record::note_joined(&env).await?;
         raft.inner.has_joined.store(true, Ordering::Release);
     }
+    let beside = Raft { _owner: None, ..raft.clone() };
+    env.spawn(async move {
+        tokio::select! {
+            biased;
+            _ = beside.ended() => {}
+            () = M::tend(beside.clone()) => {}
+        }
+    });
     tracing::info!(target: "squall", node = id.0, "serves cluster {} at {}", record.cluster, raft.address());
     Ok(raft)
 }

@@ -33,6 +33,7 @@ impl Role {
                 | Request::LocalQuery { .. }
                 | Request::Members
                 | Request::Status
+                | Request::WaitApplied { .. }
         );
         is_for_clients || matches!(self, Self::Operator | Self::Member)
     }

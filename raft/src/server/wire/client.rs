@@ -16,7 +16,7 @@ use super::{Nothing, WireError, invalid, present, status};
 pub(in crate::server) struct RequestMirror {
     #[prost(uint64, optional, tag = "1")]
     id: Option<u64>,
-    #[prost(oneof = "AskedMirror", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14")]
+    #[prost(oneof = "AskedMirror", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15")]
     asked: Option<AskedMirror>,
 }
 
@@ -48,6 +48,8 @@ enum AskedMirror {
     Status(Nothing),
     #[prost(message, tag = "14")]
     ReadSnapshot(ReadSnapshotMirror),
+    #[prost(uint64, tag = "15")]
+    WaitApplied(u64),
 }
 
 #[derive(Clone, Copy, PartialEq, prost::Message)]
@@ -313,6 +315,7 @@ impl RequestMirror {
                 index: Some(last.index.0),
                 offset: Some(*offset),
             }),
+            Request::WaitApplied { index } => AskedMirror::WaitApplied(index.0),
             Request::Campaign => AskedMirror::Campaign(Nothing {}),
             Request::Snapshot => AskedMirror::Snapshot(Nothing {}),
             Request::HandOver { to, within_ns } => {
@@ -347,6 +350,7 @@ impl TryFrom<RequestMirror> for (u64, Request) {
                 last: LogId::new(present("request.read_snapshot.term", term)?, present("request.read_snapshot.index", index)?),
                 offset: present("request.read_snapshot.offset", offset)?,
             },
+            AskedMirror::WaitApplied(index) => Request::WaitApplied { index: LogIndex(index) },
             AskedMirror::Campaign(Nothing {}) => Request::Campaign,
             AskedMirror::Snapshot(Nothing {}) => Request::Snapshot,
             AskedMirror::HandOver(HandOverMirror { to, within_ns }) => {
