@@ -1,0 +1,291 @@
+//! The client of the store, within a member or in another process.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use squall_raft::server::cluster::Addresses;
+use squall_raft::server::env::Env;
+use squall_raft::server::network::{Standard, Tcp};
+use squall_raft::types::LocalTime;
+use squall_raft::{ClusterClient, Failure, Native, Raft};
+
+use super::error::Error;
+use super::expiry::nanos;
+use super::item::{Item, LeaseId, Revision};
+use super::keys::Keys;
+use super::leases::check_ttl;
+use super::limits::Settings;
+use super::machine::{Answer, Command, LeaseInfo, Objects, Usage};
+use super::pump::Pump;
+use super::txn::{Committed, Found, Op, Outcome, Range, Txn};
+use super::watch::Watch;
+
+/// The pause before a renewal that has failed is repeated.
+const PAUSE_NS: u64 = 20_000_000;
+
+/// A client of the store. Clones are cheap, and share their connections.
+///
+/// Each change takes effect exactly once, and each read is linearizable. A call has a [time limit](Self::within), and its future
+/// may be dropped at any time.
+#[derive(Clone)]
+pub struct Store<E: Env = Standard> {
+    link: Link<E>,
+    pump: Arc<Pump<E>>,
+}
+
+/// The way to the cluster.
+#[derive(Clone)]
+pub(super) struct Link<E: Env> {
+    pub client: ClusterClient<E>,
+    /// The member in this process. Calls fail when it has ended.
+    pub member: Option<Raft<Objects, E>>,
+}
+
+/// A lease, and the time until which its holder can rely on it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Lease {
+    id: LeaseId,
+    ttl: Duration,
+    /// The time at which the grant or the renewal was sent.
+    sent: LocalTime,
+}
+
+impl Lease {
+    /// The id, for [`Op::put_with_lease`].
+    #[must_use]
+    pub const fn id(&self) -> LeaseId {
+        self.id
+    }
+
+    /// The time to live.
+    #[must_use]
+    pub const fn ttl(&self) -> Duration {
+        self.ttl
+    }
+}
+
+impl<E: Env> fmt::Debug for Store<E> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Store").field("member", &self.link.member).finish_non_exhaustive()
+    }
+}
+
+impl Store {
+    /// Connects over TCP to the cluster of the first address at which a member answers. [`Self::over`] takes any other network.
+    ///
+    /// # Errors
+    /// The trouble at each address, if no member answers.
+    pub async fn connect(addresses: impl Addresses) -> Result<Self, Error> {
+        Ok(Self::over(ClusterClient::connect(Standard::new(Native::without_disk(), Tcp::default()), addresses).await?))
+    }
+}
+
+/// The ways to the cluster.
+impl<E: Env> Store<E> {
+    /// The store through a member in this process. It keeps that member running, as a clone of the handle does.
+    ///
+    /// # Errors
+    /// The reason why the member has ended.
+    pub fn at(member: &Raft<Objects, E>) -> Result<Self, Error> {
+        Ok(Self::of(Link { client: member.client()?.clone(), member: Some(member.clone()) }))
+    }
+
+    /// The store through a client, which may use TLS or [another way to read](ClusterClient::reading).
+    #[must_use]
+    pub fn over(client: ClusterClient<E>) -> Self {
+        Self::of(Link { client, member: None })
+    }
+
+    fn of(link: Link<E>) -> Self {
+        Self { pump: Arc::new(Pump::new(link.clone())), link }
+    }
+
+    /// The same store with another time limit for each request. Default 10 s.
+    #[must_use]
+    pub fn within(&self, limit: Duration) -> Self {
+        let mut store = self.clone();
+        store.link.client = self.link.client.within(limit);
+        store
+    }
+
+    /// The client below the store, which has the operator's calls.
+    #[must_use]
+    pub const fn cluster(&self) -> &ClusterClient<E> {
+        &self.link.client
+    }
+
+    fn client(&self) -> Result<&ClusterClient<E>, Failure> {
+        self.link.member.as_ref().map(Raft::client).transpose().map(|_| &self.link.client)
+    }
+
+    async fn apply(&self, command: Command) -> Result<Answer, Error> {
+        self.client()?.apply::<Objects>(command).await?.answer
+    }
+
+    async fn read(&self, query: Command) -> Result<Answer, Error> {
+        self.client()?.read::<Objects>(query).await?
+    }
+
+    async fn change(&self, command: Command) -> Result<Revision, Error> {
+        if let Answer::Done(revision) = self.apply(command).await? { Ok(revision) } else { Err(other_answer()) }
+    }
+}
+
+/// Keys. Each call fails with an [`Error`] that says whether it may have taken effect.
+impl<E: Env> Store<E> {
+    /// Carries out a transaction. One that only reads does not pass through the log.
+    pub async fn txn(&self, txn: Txn) -> Result<Committed, Error> {
+        txn.check()?;
+        let answer = if txn.is_read() { self.read(Command::Txn(txn)).await } else { self.apply(Command::Txn(txn)).await };
+        if let Answer::Txn(committed) = answer? { Ok(committed) } else { Err(other_answer()) }
+    }
+
+    /// Sets the value of a key, and returns the new revision.
+    pub async fn put(&self, key: impl AsRef<[u8]>, value: impl AsRef<[u8]>) -> Result<Revision, Error> {
+        Ok(self.txn(Txn::new().then(Op::put(key, value))).await?.revision)
+    }
+
+    /// Sets the value of a key that the end of a lease deletes, and returns the new revision.
+    pub async fn put_with_lease(
+        &self,
+        key: impl AsRef<[u8]>,
+        value: impl AsRef<[u8]>,
+        lease: LeaseId,
+    ) -> Result<Revision, Error> {
+        Ok(self.txn(Txn::new().then(Op::put_with_lease(key, value, lease))).await?.revision)
+    }
+
+    /// Deletes keys in one revision, and returns their number.
+    pub async fn delete(&self, keys: impl Into<Keys>) -> Result<u64, Error> {
+        if let Outcome::Deleted { count, .. } = self.one(Op::delete(keys)).await? { Ok(count) } else { Err(other_answer()) }
+    }
+
+    /// The item of a key.
+    pub async fn get(&self, key: impl AsRef<[u8]>) -> Result<Option<Item>, Error> {
+        Ok(self.range(Range::new(key)).await?.items.pop())
+    }
+
+    /// The items of a range, all at one revision. A long range takes several requests.
+    pub async fn range(&self, range: impl Into<Range>) -> Result<Found, Error> {
+        let (mut range, mut items) = (range.into(), Vec::new());
+        loop {
+            let Outcome::Found(found) = self.one(Op::Range(range.clone())).await? else { return Err(other_answer()) };
+            range.limit = range.limit.map(|limit| limit.saturating_sub(found.items.len() as u64));
+            items.extend(found.items);
+            let Some(last) = items.last().filter(|_| found.more && range.limit != Some(0)) else {
+                return Ok(Found { items, ..found });
+            };
+            range = Range { keys: range.keys.beyond(&last.key, range.is_reversed), revision: Some(found.revision), ..range };
+        }
+    }
+
+    /// The number of keys in a range.
+    pub async fn count(&self, range: impl Into<Range>) -> Result<u64, Error> {
+        if let Outcome::Count(count) = self.one(Op::Count(range.into())).await? { Ok(count) } else { Err(other_answer()) }
+    }
+
+    async fn one(&self, op: Op) -> Result<Outcome, Error> {
+        self.txn(Txn::new().then(op)).await?.outcomes.pop().ok_or_else(other_answer)
+    }
+
+    /// The changes of some keys from a revision on, which may lie in the future.
+    #[must_use]
+    pub fn watch(&self, keys: impl Into<Keys>, from: Revision) -> Watch<E> {
+        Watch::new(Arc::clone(&self.pump), keys.into(), from, false)
+    }
+
+    /// Like [`Self::watch`]. Each event has the item that it replaces, too.
+    #[must_use]
+    pub fn watch_with_previous(&self, keys: impl Into<Keys>, from: Revision) -> Watch<E> {
+        Watch::new(Arc::clone(&self.pump), keys.into(), from, true)
+    }
+
+    /// Waits until a key exists, and returns its item. It has no time limit.
+    pub async fn wait_for(&self, key: impl AsRef<[u8]>) -> Result<Item, Error> {
+        loop {
+            let mut found = self.range(Range::new(&key)).await?;
+            if let Some(item) = found.items.pop() {
+                return Ok(item);
+            }
+            match self.watch(&key, found.revision.next()).next().await {
+                Ok(_) | Err(Error::Compacted { .. }) => {}
+                Err(other) => return Err(other),
+            }
+        }
+    }
+
+    /// Drops the history before a revision.
+    pub async fn compact(&self, oldest: Revision) -> Result<(), Error> {
+        self.change(Command::Compact(oldest)).await.map(drop)
+    }
+
+    /// The revisions, the size and the limits of the store.
+    pub async fn usage(&self) -> Result<Usage, Error> {
+        if let Answer::Usage(usage) = self.read(Command::Usage).await? { Ok(usage) } else { Err(other_answer()) }
+    }
+
+    /// Changes the limits for all members.
+    pub async fn configure(&self, settings: Settings) -> Result<(), Error> {
+        self.change(Command::Configure(settings)).await.map(drop)
+    }
+}
+
+/// Leases.
+impl<E: Env> Store<E> {
+    /// Grants a lease. It lasts at least so long from the beginning of this call.
+    pub async fn grant(&self, ttl: Duration) -> Result<Lease, Error> {
+        check_ttl(ttl)?;
+        self.lease_by(Command::Grant(ttl)).await
+    }
+
+    /// Lets a lease last at least its time to live from the beginning of this call.
+    pub async fn renew(&self, lease: LeaseId) -> Result<Lease, Error> {
+        self.lease_by(Command::Renew(lease)).await
+    }
+
+    async fn lease_by(&self, command: Command) -> Result<Lease, Error> {
+        let sent = self.cluster().env().now();
+        if let Answer::Granted(id, ttl) = self.apply(command).await? { Ok(Lease { id, ttl, sent }) } else { Err(other_answer()) }
+    }
+
+    /// Renews a lease of this client after each third of its time to live, as long as the future is polled. It returns before the
+    /// lease can expire, with [`Error::LeaseLost`]. It also returns when a renewal finds that the lease was revoked.
+    pub async fn keep_alive(&self, mut lease: Lease) -> Error {
+        let env = self.cluster().env();
+        loop {
+            let renewal = async {
+                env.sleep_until(lease.sent.plus_ns(nanos(lease.ttl) / 3)).await;
+                loop {
+                    match self.renew(lease.id).await {
+                        Err(Error::Cluster(_)) => env.sleep_until(env.now().plus_ns(PAUSE_NS)).await,
+                        answered => return answered,
+                    }
+                }
+            };
+            lease = tokio::select! {
+                biased;
+                () = env.sleep_until(lease.sent.plus_ns(nanos(lease.ttl))) => return Error::LeaseLost(lease.id),
+                renewed = renewal => match renewed {
+                    Ok(renewed) => renewed,
+                    Err(error) => return error,
+                },
+            };
+        }
+    }
+
+    /// Ends a lease and deletes its keys. Returns the revision afterwards.
+    pub async fn revoke(&self, lease: LeaseId) -> Result<Revision, Error> {
+        self.change(Command::Revoke(lease)).await
+    }
+
+    /// The time to live and the keys of a lease.
+    pub async fn lease(&self, lease: LeaseId) -> Result<LeaseInfo, Error> {
+        if let Answer::Lease(info) = self.read(Command::Lease(lease)).await? { Ok(info) } else { Err(other_answer()) }
+    }
+}
+
+/// No member gives such an answer.
+pub(super) fn other_answer() -> Error {
+    Failure::Answer("its answer is that of another request".to_owned()).into()
+}

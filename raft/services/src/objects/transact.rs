@@ -1,0 +1,154 @@
+//! Carries out transactions. All that can fail is checked before the first key changes.
+
+use std::cmp::Ordering;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::chunks::Version;
+use super::error::{Error, Part};
+use super::item::{Item, LeaseId, Revision, bytes_of};
+use super::limits::{ANSWER_BYTES_MAX, at_most};
+use super::machine::Objects;
+use super::txn::{Committed, Condition, Found, Op, Outcome, Range, Relation, Target, Txn};
+
+impl Objects {
+    pub(super) fn transact(&mut self, txn: Txn) -> Result<Committed, Error> {
+        let (succeeded, mut room) = self.admit(&txn)?;
+        let ops = if succeeded { txn.then } else { txn.otherwise };
+        let wanted = |replaced: Option<Arc<Version>>| replaced.filter(|_| txn.with_previous).map(|version| version.0.clone());
+        let carry_out = |op| match op {
+            Op::Put { key, value, lease } => Outcome::Put(wanted(self.put(key, value, lease))),
+            Op::Delete(keys) => {
+                let keys = Vec::from_iter(self.history.range(&keys, None).map(|item| item.key.clone()));
+                let count = keys.len() as u64;
+                Outcome::Deleted { count, previous: keys.into_iter().filter_map(|key| wanted(self.delete(key))).collect() }
+            }
+            read => self.read(&read, &mut room),
+        };
+        let outcomes = ops.into_iter().map(carry_out).collect();
+        Ok(Committed { succeeded, outcomes, revision: self.commit() })
+    }
+
+    /// The same for a transaction that only reads.
+    pub(super) fn look(&self, txn: &Txn) -> Result<Committed, Error> {
+        let (succeeded, mut room) = self.admit(txn)?;
+        let outcomes = if succeeded { &txn.then } else { &txn.otherwise }.iter().map(|op| self.read(op, &mut room)).collect();
+        Ok(Committed { revision: self.history.revision, succeeded, outcomes })
+    }
+
+    /// Returns whether the conditions hold, and the bytes of the answer that are left for ranges.
+    fn admit(&self, txn: &Txn) -> Result<(bool, u64), Error> {
+        txn.check()?;
+        let succeeded = txn.when.iter().all(|condition| self.holds(condition));
+        let (mut added, mut replaced, mut deleted) = (0, 0, 0);
+        for op in if succeeded { &txn.then } else { &txn.otherwise } {
+            match op {
+                Op::Put { key, value, lease } => {
+                    lease.map(|lease| self.leases.get(lease)).transpose()?;
+                    added += bytes_of(key.len() + value.len());
+                    replaced += self.history.get(key).map_or(0, Item::bytes);
+                }
+                Op::Delete(keys) if txn.with_previous => deleted += self.history.range(keys, None).map(Item::bytes).sum::<u64>(),
+                Op::Delete(_) => {}
+                Op::Range(range) | Op::Count(range) => range.revision.map_or(Ok(()), |revision| self.history.keeps(revision))?,
+            }
+        }
+        self.has_room(added.saturating_sub(replaced))?;
+        let previous = if txn.with_previous { replaced + deleted } else { 0 };
+        at_most(Part::Answer, previous, ANSWER_BYTES_MAX)?;
+        Ok((succeeded, ANSWER_BYTES_MAX - previous))
+    }
+
+    /// Checks that the store may grow by so many bytes.
+    pub(super) fn has_room(&self, bytes: u64) -> Result<(), Error> {
+        let (needed, quota) = (self.history.present_bytes + self.leases.bytes() + bytes, self.settings.quota_bytes);
+        if bytes > 0 && needed > quota { Err(Error::Quota { needed, quota }) } else { Ok(()) }
+    }
+
+    fn holds(&self, Condition { keys, relation, target }: &Condition) -> bool {
+        let holds = |item: &Item| {
+            let order = match target {
+                Target::Value(value) => item.value.cmp(value),
+                Target::Created(revision) => item.created.cmp(revision),
+                Target::Modified(revision) => item.modified.cmp(revision),
+                Target::Version(version) => item.version.cmp(version),
+                Target::Lease(lease) => item.lease.cmp(lease),
+            };
+            match relation {
+                Relation::Equal => order == Ordering::Equal,
+                Relation::NotEqual => order != Ordering::Equal,
+                Relation::Less => order == Ordering::Less,
+                Relation::Greater => order == Ordering::Greater,
+            }
+        };
+        let mut items = self.history.range(keys, None).peekable();
+        match items.peek() {
+            Some(_) => items.all(holds),
+            None => !matches!(target, Target::Value(_)) && holds(&Item::default()),
+        }
+    }
+
+    fn read(&self, op: &Op, room: &mut u64) -> Outcome {
+        let (Op::Range(range) | Op::Count(range)) = op else { unreachable!("the callers carry out all other operations") };
+        let Range { keys, revision, limit, is_reversed, keys_only } = range;
+        let (mut left, mut items) = (self.history.range(keys, *revision), Vec::new());
+        if matches!(op, Op::Count(_)) {
+            return Outcome::Count(left.count() as u64);
+        }
+        let more = loop {
+            let Some(item) = (if *is_reversed { left.next_back() } else { left.next() }) else { break false };
+            if *room == 0 || *limit == Some(items.len() as u64) {
+                break true;
+            }
+            let item = if *keys_only { Item { value: Bytes::new(), ..item.clone() } } else { item.clone() };
+            *room = room.saturating_sub(item.bytes());
+            items.push(item);
+        };
+        Outcome::Found(Found { revision: revision.unwrap_or_else(|| self.newest()), items, more })
+    }
+
+    fn put(&mut self, key: Bytes, value: Bytes, lease: Option<LeaseId>) -> Option<Arc<Version>> {
+        let modified = self.history.revision.next();
+        self.write(match self.history.get(&key) {
+            // All versions of a key share its bytes.
+            Some(before) => Item { value, modified, version: before.version + 1, lease, key: before.key.clone(), ..*before },
+            None => Item { key, value, created: modified, modified, version: 1, lease },
+        })
+    }
+
+    pub(super) fn delete(&mut self, key: Bytes) -> Option<Arc<Version>> {
+        self.write(Item { key, modified: self.history.revision.next(), ..Item::default() })
+    }
+
+    fn write(&mut self, item: Item) -> Option<Arc<Version>> {
+        let before = self.history.chunks.last().filter(|(revision, _)| *revision == item.modified);
+        self.add(Arc::new(Version(item, before.map_or(0, |(_, number)| number + 1))))
+    }
+
+    /// Adds a version, which is new or comes from a snapshot. Returns the one that it replaces.
+    pub(super) fn add(&mut self, version: Arc<Version>) -> Option<Arc<Version>> {
+        let replaced = self.history.push(Arc::clone(&version));
+        self.leases.move_key(&version.0.key, replaced.as_ref().and_then(|replaced| replaced.0.lease), version.0.lease);
+        replaced
+    }
+
+    /// The revision that includes the changes under way.
+    fn newest(&self) -> Revision {
+        self.history.chunks.last().map_or(self.history.revision, |(revision, _)| revision.max(self.history.revision))
+    }
+
+    /// Ends the changes under way, compacts by the settings, and returns the revision.
+    pub(super) fn commit(&mut self) -> Revision {
+        self.history.revision = self.newest();
+        let (history, settings) = (&mut self.history, self.settings);
+        let oldest = Revision(history.revision.0.saturating_sub(settings.history_revisions));
+        if oldest > history.compacted {
+            history.compact(oldest);
+        }
+        while history.past_bytes > settings.history_bytes && history.compacted < history.revision {
+            history.compact(history.compacted.next());
+        }
+        history.revision
+    }
+}
