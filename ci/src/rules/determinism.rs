@@ -79,6 +79,7 @@ pub const EDGES: &[Edge] = &[
     ("raft/src/server/disk_thread.rs", &[Ban::Threads], "waits for the disk, which blocks"),
     ("raft/src/server/work_thread.rs", &[Ban::Threads, Ban::Runtime], "applies commands, which may take seconds"),
     ("raft/src/server/shared_node.rs", &[Ban::Threads], "asks whether a panic unwinds past it"),
+    ("raft/services/src/commit_log/local/folder.rs", &[Ban::Entropy, Ban::Outside], "a log in a real folder, and its identity"),
     ("checkers/src/mutants.rs", &[Ban::Threads], "the mutant of a test; only with the feature `mutants`"),
     (
         "sim/src/systems/squall/madsim/",

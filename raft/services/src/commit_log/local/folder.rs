@@ -1,0 +1,58 @@
+//! A log in a folder of the operating system. Only this file reaches the machine.
+
+use std::fs;
+use std::hash::BuildHasher as _;
+use std::io::ErrorKind;
+use std::path::Path;
+
+use squall_raft::Folder;
+use squall_raft::server::files::OpenError;
+
+use super::{Log, LogError, LogOptions};
+
+impl Log {
+    /// Opens the log in a folder, and makes both if they are missing. The folder is locked until the log is dropped.
+    ///
+    /// # Errors
+    /// If the folder is in use or cannot be written, and as [`Self::open_on`].
+    pub fn open(path: impl AsRef<Path>) -> Result<Self, LogError> {
+        Self::open_with(path, LogOptions::new())
+    }
+
+    /// Like [`Self::open`], with other settings.
+    ///
+    /// # Errors
+    /// As [`Self::open`].
+    pub fn open_with(path: impl AsRef<Path>, mut options: LogOptions) -> Result<Self, LogError> {
+        let path = path.as_ref();
+        let Folder { files, .. } = Folder::open(path).map_err(|error| match error {
+            OpenError::Locked { path } => LogError::Locked { path },
+            error => LogError::Folder { reason: error.to_string() },
+        })?;
+        #[expect(clippy::disallowed_types, reason = "two real folders must get different numbers")]
+        options.identity.get_or_insert_with(|| std::hash::RandomState::new().hash_one(path));
+        let mut log = Self::open_on(files, options)?;
+        log.path = Some(fs::canonicalize(path).map_err(|error| failed(path, "found", &error))?);
+        Ok(log)
+    }
+}
+
+/// Removes what [`Folder::open`] has made, while the lock is still held. Other files stay, and so does their folder.
+pub(super) fn remove(folder: &Path) -> Result<(), LogError> {
+    let check = |path: &Path, result: std::io::Result<()>| match result {
+        Err(error) if !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::DirectoryNotEmpty | ErrorKind::ResourceBusy) => {
+            Err(failed(path, "removed", &error))
+        }
+        _ => Ok(()),
+    };
+    let log = folder.join("log");
+    if !log.is_symlink() {
+        check(&log, fs::remove_dir(&log))?;
+    }
+    ["boot", "lock"].map(|name| folder.join(name)).iter().try_for_each(|file| check(file, fs::remove_file(file)))?;
+    check(folder, fs::remove_dir(folder))
+}
+
+fn failed(path: &Path, doing: &str, error: &std::io::Error) -> LogError {
+    LogError::Folder { reason: format!("{}: cannot be {doing}: {error}", path.display()) }
+}
