@@ -367,7 +367,7 @@ observations! {
     StateLost {
         /// The last entry of the lost snapshot.
         last: LogId,
-    } for Audience::Warned("starts without a state, because its snapshot is damaged; the leader must send another one") => {
+    } for Audience::Warned("starts without a state, because its snapshot or its database is damaged; the leader must send another one") => {
         says(f): write!(f, "lacks the state up to {last}"),
         hashed(sink): tagged_pair(sink, 40, last.term.0, last.index.0),
     }
@@ -546,6 +546,15 @@ observations! {
     ) => {
         says(f): write!(f, "has another digest than n{member} at index {index}"),
         hashed(sink): tagged_pair(sink, 58, member.0, index.0),
+    }
+
+    /// A state machine with [light snapshots](crate::applier::StateMachine::has_light_snapshots) has made its state durable.
+    StatePersisted {
+        /// The last entry that the state covers.
+        last: LogId,
+    } for Audience::Operators("has persisted its state") => {
+        says(f): write!(f, "has persisted its state up to {last}"),
+        hashed(sink): tagged_pair(sink, 61, last.term.0, last.index.0),
     }
 }
 

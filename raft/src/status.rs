@@ -35,7 +35,7 @@ pub struct Status {
     pub commit_index: LogIndex,
     /// The last entry that it has applied.
     pub applied_index: LogIndex,
-    /// The last entry that its newest snapshot covers; index 0 without a snapshot.
+    /// The last entry that its newest snapshot covers; index 0 without a snapshot. Light snapshots do not count.
     pub snapshot: LogId,
     /// The bytes that are done of the snapshots that it takes, sends, receives or restores now; `None` if there is no such work.
     pub snapshot_bytes_done: Option<u64>,

@@ -32,6 +32,7 @@ pub struct Kv {
     digest: u64,
     /// True if it acts like a database.
     persists: bool,
+    is_light: bool,
     durable: Option<Arc<Durable>>,
     /// See [`Self::refusing_snapshots`].
     refused_ppm: u64,
@@ -279,7 +280,7 @@ impl StateMachine for Kv {
     }
 
     fn fresh(&self) -> Self {
-        if self.persists { Self::database().refusing_snapshots(self.refused_ppm) } else { self.clone() }
+        if self.persists { Self { values: BTreeMap::new(), digest: 0, durable: None, ..*self } } else { self.clone() }
     }
 
     fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {
@@ -291,6 +292,10 @@ impl StateMachine for Kv {
     fn persisted(&self) -> Option<Bytes> {
         self.durable.as_ref().map(|durable| durable.note.clone())
     }
+
+    fn has_light_snapshots(&self) -> bool {
+        self.is_light
+    }
 }
 
 /// A simulated database. Its disk is a copy in memory.
@@ -300,6 +305,12 @@ impl Kv {
     #[must_use]
     pub fn database() -> Self {
         Self { persists: true, ..Self::default() }
+    }
+
+    /// The same database with light snapshots.
+    #[must_use]
+    pub fn with_light_snapshots(self) -> Self {
+        Self { is_light: true, ..self }
     }
 
     /// The database as a crash would leave it; `None` if it has never persisted its state.

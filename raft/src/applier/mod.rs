@@ -107,6 +107,14 @@ pub trait StateMachine: Clone {
     fn persisted(&self) -> Option<Bytes> {
         None
     }
+
+    /// Returns whether the [persisted](Self::persist) state may take the place of a snapshot. A scheduled snapshot then copies
+    /// nothing. The node [saves](Self::save) the state only if a follower needs it or an operator asks. The default is false.
+    ///
+    /// The database is then this member's only copy of the purged entries. If it is lost, the member needs a leader's snapshot.
+    fn has_light_snapshots(&self) -> bool {
+        false
+    }
 }
 
 /// The place of a command in the log. It is the same at all members, and at each replay.

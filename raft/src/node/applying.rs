@@ -17,7 +17,6 @@
 use std::mem::take;
 use std::ops::Range;
 
-use crate::applier::snapshot::Saving;
 use crate::applier::{Applier, Outcome, StateMachine};
 use crate::config::Config;
 use crate::core::Core;
@@ -32,6 +31,7 @@ use crate::store::snapshot::SnapshotHeader;
 use crate::store::wal::Wal;
 use crate::types::{LocalTime, LogId, LogIndex};
 
+use super::persisted::Begun;
 use super::{Node, NodePhase, Running, persisted};
 
 /// The moment at which a node applies committed entries.
@@ -152,9 +152,9 @@ impl<S: StateMachine> Seat<S> {
 pub struct Job<S> {
     number: u64,
     applier: Applier<S>,
-    /// The facts about a snapshot that must be begun first.
-    saves: Option<SnapshotHeader>,
-    saved: Option<(SnapshotHeader, Option<Saving<S>>)>,
+    /// The facts about a snapshot that must be begun first, and whether it needs a file even if it is a light one.
+    saves: Option<(SnapshotHeader, bool)>,
+    saved: Option<Begun<S>>,
     entries: Vec<Entry>,
     done: Vec<Applied>,
 }
@@ -188,9 +188,8 @@ impl<S: StateMachine> Job<S> {
 
     /// Applies the commands, at least one of them, until `goes_on` returns false. The others stay with the node.
     pub fn run(&mut self, mut goes_on: impl FnMut() -> bool) {
-        if let Some(header) = self.saves.take() {
-            persisted::persist(&mut self.applier, &header);
-            self.saved = Some((header, Saving::begin(&self.applier)));
+        if let Some((header, needs_file)) = self.saves.take() {
+            self.saved = Some(persisted::begin(&mut self.applier, header, needs_file));
         }
         for Entry { id, payload } in self.entries.drain(..) {
             self.done.push(Applied::by(&mut self.applier, id, &payload));
@@ -248,7 +247,9 @@ impl<S: StateMachine> Node<S> {
         let NodePhase::Running(running) = &mut self.phase else { return None };
         let Running { core, seat, snapshots, .. } = &mut **running;
         let applier = seat.take()?;
-        let saves = snapshots.may_take(seat.applied).then(|| header(&self.config.raft, core, seat.applied));
+        let saves = snapshots
+            .may_take(seat.applied)
+            .then(|| (header(&self.config.raft, core, seat.applied), snapshots.needs_file(seat.applied)));
         Some(Job { number: seat.job, applier, saves, saved: None, entries: take(&mut seat.next), done: Vec::new() })
     }
 
@@ -264,8 +265,8 @@ impl<S: StateMachine> Node<S> {
             running.publish(applied, out);
         }
         running.core.note_unapplied(running.seat.unapplied_bytes);
-        if let Some((header, saving)) = job.saved {
-            self.begin_snapshot(now, header, saving, out);
+        if let Some(begun) = job.saved {
+            self.begin_snapshot(now, begun, out);
         }
         self.follow_up(now, out);
     }

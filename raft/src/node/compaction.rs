@@ -5,11 +5,11 @@
 use std::iter::successors;
 
 use super::applying::{Pace, header};
+use super::persisted::Begun;
 use super::request::{Refused, Reply};
 use super::reserve::Room;
 use super::snapshots::News;
 use super::{EffectSink, Node, NodePhase, Running, persisted};
-use crate::applier::snapshot::Saving;
 use crate::applier::{Applier, StateMachine};
 use crate::config::Config;
 use crate::core::{self, SnapshotInput};
@@ -36,7 +36,7 @@ impl<S: StateMachine> Node<S> {
             News::Restored(applier, header, asked) => self.take_over(now, Some(applier), &header, Some(asked), out),
             News::Taken(last) => {
                 out.observe(Observation::SnapshotTaken { last });
-                let purge_to = self.purge_to(last);
+                let purge_to = self.purge_to(last, LogIndex(0));
                 if let NodePhase::Running(running) = &mut self.phase {
                     running.snapshots.publish(&header(&self.config.raft, &running.core, last.index));
                 }
@@ -48,10 +48,10 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    /// The last entry that the log no longer needs, beside a snapshot up to `last`.
-    fn purge_to(&self, last: LogId) -> LogIndex {
+    /// The last entry that the log no longer needs, beside a snapshot up to `last`. Entries up to `surplus` need not trail it.
+    pub(super) fn purge_to(&self, last: LogId, surplus: LogIndex) -> LogIndex {
         let Some(Running { core, snapshots, .. }) = self.running() else { return LogIndex(0) };
-        let usual = LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries));
+        let usual = LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries)).max(surplus);
         let usual = core.kept_for_replicas().map_or(usual, |kept| usual.min(kept));
         let awaits_next = self.running().is_some_and(|running| running.purges_later(&self.store, last.index));
         if self.has_member_among(&self.lacking.snapshots) || awaits_next {
@@ -117,6 +117,9 @@ impl<S: StateMachine> Node<S> {
         // The state may come from a database. Followers and `squall wal revive` need a snapshot of the purged entries.
         let is_offered = running.core.log().head().index > LogIndex(0) && running.core.snapshot() == header.last;
         let is_uncovered = is_offered && running.snapshots.len_of(header.last).is_none();
+        // A database with light snapshots covers them itself, once it has persisted a state that came from a file.
+        let is_uncovered =
+            if running.snapshots.is_light() { running.snapshots.len_of(header.last).is_some() } else { is_uncovered };
         if running.core.log().is_damaged() || is_uncovered {
             running.snapshots.schedule.take_soon();
         }
@@ -129,6 +132,9 @@ impl<S: StateMachine> Node<S> {
     /// Begins a snapshot if one is due, and starts the operations of snapshots.
     #[inline(never)]
     pub(super) fn work_on_snapshots(&mut self, now: LocalTime, out: &mut Effects<Self>) {
+        if self.running().is_some_and(|running| running.snapshots.is_light()) {
+            self.order_files(now, out);
+        }
         self.take_snapshot_if_due(now, out);
         let NodePhase::Running(running) = &mut self.phase else { return };
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
@@ -156,24 +162,24 @@ impl<S: StateMachine> Node<S> {
             && let Some(applier) = seat.here_mut()
         {
             let header = header(&self.config.raft, core, applier.applied());
-            persisted::persist(applier, &header);
-            let saving = Saving::begin(applier);
-            self.begin_snapshot(now, header, saving, out);
+            let needs_file = snapshots.needs_file(header.last.index);
+            let begun = persisted::begin(applier, header, needs_file);
+            self.begin_snapshot(now, begun, out);
         }
     }
 
-    /// Begins to write a snapshot; `None` if the state machine has none.
-    #[cfg_attr(not(feature = "mutants"), expect(unused_variables, reason = "a mutant needs the time"))]
-    pub(super) fn begin_snapshot(
-        &mut self,
-        now: LocalTime,
-        header: SnapshotHeader,
-        saving: Option<Saving<S>>,
-        out: &mut Effects<Self>,
-    ) {
+    /// Begins to write a snapshot, or relies on a light one.
+    pub(super) fn begin_snapshot(&mut self, now: LocalTime, begun: Begun<S>, out: &mut Effects<Self>) {
         let NodePhase::Running(running) = &mut self.phase else { return };
+        let Begun { header, is_light, saving } = begun;
         let last = header.last;
-        if !running.snapshots.take(&self.config, saving, &header) {
+        if is_light {
+            // A leader may have begun to send one meanwhile.
+            if running.snapshots.may_take(last.index) {
+                running.snapshots.take(&self.config, saving, &header);
+                self.rely_on_database(now, &header, out);
+            }
+        } else if !running.snapshots.take(&self.config, saving, &header) {
             // A state machine that persists its state goes on doing so. The log stays whole.
             if running.seat.here().is_some_and(|applier| applier.machine().persisted().is_some()) {
                 running.snapshots.answer(last.index, out);
@@ -190,7 +196,7 @@ impl<S: StateMachine> Node<S> {
 impl<S: StateMachine> Running<S> {
     /// Lets the core offer another snapshot to followers, if it offers an unreadable one and the log reaches another. A database
     /// may have started without a snapshot of its state. A new one is due, but the state machine may refuse it again and again.
-    fn offer_another(&mut self, unreadable: LogId) {
+    pub(super) fn offer_another(&mut self, unreadable: LogId) {
         let Self { core, snapshots, seat, .. } = self;
         let helps = |last: &LogId| *last != unreadable && last.index <= seat.applied() && core.log().holds(*last);
         if let Some(other) = snapshots.undamaged().find(helps).filter(|_| core.snapshot() == unreadable) {

@@ -14,6 +14,7 @@ mod compaction;
 mod draft;
 mod identity;
 mod intake;
+mod light;
 mod log_store;
 mod log_time;
 #[cfg(feature = "mutants")]
@@ -84,6 +85,8 @@ pub struct Node<S: StateMachine> {
     /// Queries that may be answered, if the driver asks for the answers one by one.
     answerable: Option<Vec<(RequestId, Bytes)>>,
     pace: Pace,
+    /// See [`Self::snapshot_in_proportion`].
+    is_proportional: bool,
     lacking: Lacking,
     /// Set as soon as this start is noted on the disk.
     identity: Option<Box<Identity>>,
@@ -136,6 +139,7 @@ impl<S: StateMachine> Process for Node<S> {
             phase: NodePhase::Recovering,
             answerable: None,
             pace,
+            is_proportional: false,
             lacking: Lacking::default(),
             identity: None,
         }
@@ -238,6 +242,12 @@ impl<S: StateMachine> Node<S> {
     /// would take more time and memory than a leader has.
     pub fn answer_when_asked(&mut self) {
         self.answerable.get_or_insert_default();
+    }
+
+    /// Lets a scheduled snapshot wait until the entries since the last one have half of its bytes. A large state then costs each
+    /// command no more than a small one does. Call it before the first input.
+    pub const fn snapshot_in_proportion(&mut self) {
+        self.is_proportional = true;
     }
 
     /// The queries that became answerable since the last call. They stay answerable as long as the node runs, even if
@@ -374,7 +384,12 @@ impl<S: StateMachine> Node<S> {
             && !may_get_another(&recovered, self.config.raft.me.node)
         {
             self.phase = NodePhase::Halted(None);
-            out.push(Effect::Halt { reason: "the head of the log was purged, and no whole snapshot covers it" });
+            let reason = if self.config.machine.has_light_snapshots() {
+                "the head of the log was purged, and the state machine's own files are lost, damaged or older"
+            } else {
+                "the head of the log was purged, and no whole snapshot covers it"
+            };
+            out.push(Effect::Halt { reason });
             return;
         }
         self.start_running(now, recovered, &damaged, restored, out);
@@ -414,7 +429,9 @@ impl<S: StateMachine> Node<S> {
         core.probe_disks();
         self.phase = NodePhase::Running(Box::new(Running {
             core,
-            snapshots: Snapshots::new(&self.config, snapshots, snapshot_parts, applier.applied()).without(damaged),
+            snapshots: Snapshots::new(&self.config, snapshots, snapshot_parts, applier.applied())
+                .without(damaged)
+                .in_proportion(self.is_proportional),
             seat: Seat::new(applier),
             outbox: Outbox::default(),
             waiting: Waiting::default(),
@@ -511,7 +528,7 @@ impl<S: StateMachine> core::Output for EffectSink<'_, S> {
             core::Effect::Mend { entries } => self.store.mend(entries),
             core::Effect::ReadPart { to, last, offset } => self.snapshots.want(to, last, offset),
             core::Effect::SnapshotDamaged { last } => self.snapshots.replace(last),
-            core::Effect::SnapshotWanted { covering } => self.snapshots.schedule.take_by(covering),
+            core::Effect::SnapshotWanted { covering } => self.snapshots.want_file(covering),
             core::Effect::KeepPart { asked, part } => self.snapshots.receive(&asked, *part),
             core::Effect::Proposed { ticket: NOBODY, .. }
             | core::Effect::Refused { ticket: NOBODY, .. }

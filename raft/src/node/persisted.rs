@@ -6,10 +6,12 @@
 //!
 //! Not here: snapshots in the node's folder ([`super::snapshots`]).
 
+use bytes::Bytes;
+
 use super::NodeConfig;
 use super::booting::fits;
 use super::restore::Restored;
-use crate::applier::snapshot::Restoring;
+use crate::applier::snapshot::{Restoring, Saving};
 use crate::applier::{Applier, StateMachine};
 use crate::log_view::LogView;
 use crate::store::snapshot::{Records, SnapshotHeader, put_record};
@@ -18,8 +20,38 @@ use crate::types::LogIndex;
 /// Records are taken from pieces of this length.
 const PIECE_BYTES: usize = 1 << 20;
 
+/// The beginning of a snapshot: the part that needs the state machine.
+#[derive(Clone, Debug)]
+pub(super) struct Begun<S> {
+    pub header: SnapshotHeader,
+    /// True if the persisted state counts as a [light snapshot](super::light).
+    pub is_light: bool,
+    /// The source of a file; `None` if none is needed, or the state machine has no snapshots.
+    pub saving: Option<Saving<S>>,
+}
+
+/// Persists the state, and takes a view of it unless a light snapshot is enough.
+pub(super) fn begin<S: StateMachine>(applier: &mut Applier<S>, header: SnapshotHeader, needs_file: bool) -> Begun<S> {
+    persist(applier, &header);
+    let is_light = applier.witness().is_none() && is_light_snapshot(applier.machine(), &header);
+    Begun { header, is_light, saving: (needs_file || !is_light).then(|| Saving::begin(applier)).flatten() }
+}
+
+/// A `persist` returns no error, so the note must show that it has worked. Without snapshots, followers may need each entry.
+fn is_light_snapshot<S: StateMachine>(machine: &S, header: &SnapshotHeader) -> bool {
+    let is_noted = |note: Bytes| {
+        let mut first = Vec::new();
+        put_record(&header.encode(), &mut first);
+        note.starts_with(&first)
+    };
+    machine.has_light_snapshots()
+        && machine.failure().is_none()
+        && machine.persisted().is_some_and(is_noted)
+        && machine.save(None).is_some()
+}
+
 /// Lets the state machine make its state durable, if it has a disk.
-pub(super) fn persist<S: StateMachine>(applier: &mut Applier<S>, header: &SnapshotHeader) {
+fn persist<S: StateMachine>(applier: &mut Applier<S>, header: &SnapshotHeader) {
     applier.persist(|parts| {
         let mut note = Vec::new();
         put_record(&header.encode(), &mut note);
@@ -36,7 +68,9 @@ pub(super) fn restore<S: StateMachine>(config: &NodeConfig<S>, log: &LogView) ->
         while let Some(record) = records.take_record().ok()? {
             let Some((_, restoring)) = &mut state else {
                 let header = SnapshotHeader::decode(&record).ok()?;
-                if header.cluster != config.raft.cluster || !fits(log, header.last) {
+                // A crash may leave entries that a leader had replaced. A light snapshot has no older file to fall back on.
+                let replaces = config.machine.has_light_snapshots() && header.last.index > log.head().index;
+                if header.cluster != config.raft.cluster || !(fits(log, header.last) || replaces) {
                     return None;
                 }
                 // The state would replace the whole log. Without snapshots, no follower could get those entries from this node.

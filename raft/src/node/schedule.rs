@@ -3,6 +3,7 @@
 //! Not here: its operations ([`super::snapshots`]).
 
 use super::NodeConfig;
+use super::reserve::ENTRY_BYTES;
 use crate::config::{Config, Snapshots};
 use crate::core::Core;
 use crate::store::wal::Wal;
@@ -20,6 +21,8 @@ pub(super) struct Schedule {
     /// Payload bytes since the latest snapshot, and those at which the next one is taken.
     bytes: u64,
     bytes_max: u64,
+    /// The bytes of entries before which no snapshot is due by the settings.
+    pub bytes_min: u64,
     /// The index of the members by which the turn was found.
     members_since: Option<LogIndex>,
 }
@@ -30,7 +33,7 @@ impl Schedule {
     /// The schedule of the settings, behind a snapshot up to `latest`.
     pub fn behind<S>(config: &NodeConfig<S>, latest: LogIndex) -> Self {
         let bytes_max = Some(config.raft.snapshots.bytes).filter(|bytes| *bytes > 0).unwrap_or(u64::MAX);
-        Self { latest, turn: due_behind(config, latest), needed: NEVER, bytes: 0, bytes_max, members_since: None }
+        Self { latest, turn: due_behind(config, latest), needed: NEVER, bytes: 0, bytes_max, bytes_min: 0, members_since: None }
     }
 
     /// Finds this node's turn among the present members. They take their snapshots at different times, so that they are never all
@@ -65,7 +68,17 @@ impl Schedule {
     /// Returns whether a snapshot of the state at an index should be taken.
     #[inline]
     pub fn is_due(&self, applied: LogIndex) -> bool {
-        applied >= self.turn.min(self.needed)
+        applied >= self.needed || applied >= self.turn && self.log_bytes(applied) >= self.bytes_min
+    }
+
+    /// The bytes of the entries between the latest snapshot and an applied index.
+    pub const fn log_bytes(&self, applied: LogIndex) -> u64 {
+        self.bytes.saturating_add(applied.0.saturating_sub(self.latest.0).saturating_mul(ENTRY_BYTES))
+    }
+
+    /// The last entry of the latest snapshot that was begun or restored.
+    pub const fn latest(&self) -> LogIndex {
+        self.latest
     }
 
     /// Lets the next snapshot be taken as soon as anything is applied.
@@ -93,7 +106,7 @@ impl Schedule {
     #[inline]
     pub const fn note_applied(&mut self, bytes: u64) {
         self.bytes = self.bytes.saturating_add(bytes);
-        if self.bytes >= self.bytes_max {
+        if self.bytes >= self.bytes_max && self.bytes >= self.bytes_min {
             self.take_soon();
         }
     }

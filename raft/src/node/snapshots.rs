@@ -77,6 +77,19 @@ pub(super) struct Snapshots<S> {
     /// The bytes that a leader may send without an answer.
     room_bytes: u64,
     reserve: Reserve,
+    /// See [`Node::snapshot_in_proportion`].
+    is_proportional: bool,
+    /// Set for a state machine with [light snapshots](super::light).
+    light: Option<Light>,
+}
+
+/// The files of a node that takes light snapshots.
+#[derive(Clone, Debug, Default)]
+struct Light {
+    /// The applied index at which a follower needs a file.
+    wanted_by: Option<LogIndex>,
+    /// The bytes of the entries between the newest file and the latest light snapshot, as far as this boot has seen them.
+    log_bytes: u64,
 }
 
 /// An event for the node.
@@ -105,7 +118,9 @@ impl<S: StateMachine> Snapshots<S> {
         let begun = parts.pop().map(|(last, bytes)| (last, bytes.saturating_sub(unsynced)));
         let parts = parts.into_iter().map(|(last, _)| part_name(last));
         let has_interval = config.raft.snapshots.entries > 0 || config.raft.snapshots.bytes > 0;
-        let reserve = Reserve::new(&config.raft, !kept.is_empty(), has_interval && config.machine.save(None).is_some());
+        let light = (config.machine.has_light_snapshots() && config.machine.save(None).is_some()).then(Light::default);
+        let has_snapshot = !kept.is_empty() || light.is_some() && applied > LogIndex(0);
+        let reserve = Reserve::new(&config.raft, has_snapshot, has_interval && config.machine.save(None).is_some());
         Self {
             schedule: Schedule::behind(config, applied),
             garbage: useless.into_iter().map(|(last, _)| file_name(last)).chain(parts).collect(),
@@ -124,7 +139,15 @@ impl<S: StateMachine> Snapshots<S> {
             answer: None,
             room_bytes: arriving::room_bytes(&config.raft.limits),
             reserve,
+            is_proportional: false,
+            light,
         }
+    }
+
+    /// See [`Node::snapshot_in_proportion`].
+    pub const fn in_proportion(mut self, is_proportional: bool) -> Self {
+        self.is_proportional = is_proportional;
+        self
     }
 
     /// Marks these snapshots as damaged.
@@ -181,15 +204,28 @@ impl<S: StateMachine> Snapshots<S> {
         self.writing.is_some() || !self.pieces.is_empty()
     }
 
-    /// Begins to write a snapshot. False if the state machine has none.
+    /// Begins to write a snapshot. False if there is nothing to write.
     #[cold]
     pub fn take(&mut self, config: &NodeConfig<S>, saving: Option<Saving<S>>, header: &SnapshotHeader) -> bool {
         let last = header.last;
         if !self.may_take(last.index) {
             return true; // A leader has begun to send one meanwhile.
         }
-        self.garbage.extend(self.draft.take().map(|draft| part_name(draft.last)).into_iter().chain(self.reserve.release()));
-        self.schedule = Schedule::behind(config, last.index);
+        self.garbage.extend(self.draft.take().map(|draft| part_name(draft.last)));
+        let before = std::mem::replace(&mut self.schedule, Schedule::behind(config, last.index));
+        match &mut self.light {
+            Some(light) if saving.is_none() => {
+                light.log_bytes = light.log_bytes.saturating_add(before.log_bytes(last.index));
+                // The need may have come up while the state was being persisted.
+                let asked = self.asked.iter().map(|(_, least)| *least);
+                asked.chain(light.wanted_by).for_each(|index| self.schedule.take_by(index));
+                self.reserve.want();
+            }
+            light => {
+                light.iter_mut().for_each(|light| *light = Light::default());
+                self.garbage.extend(self.reserve.release());
+            }
+        }
         self.garbage.extend(self.begun.take().map(|(last, _)| part_name(last)));
         let Some(saving) = saving else { return false };
         #[cfg(feature = "mutants")]
@@ -293,6 +329,11 @@ impl<S: StateMachine> Snapshots<S> {
     #[inline]
     pub fn follow_log(&mut self, log: &LogView, store: &Wal) {
         let newest = self.kept.last().map_or((LogIndex(0), 0), |(last, bytes)| (last.index, *bytes));
+        // A light snapshot needs no room, and its cost does not grow with the state.
+        let newest = if self.is_light() { (self.schedule.latest(), 0) } else { newest };
+        if self.is_proportional {
+            self.schedule.bytes_min = newest.1 / 2;
+        }
         self.reserve.follow(newest, log, store.segments(), self.draft.is_none());
     }
 
@@ -431,7 +472,7 @@ impl<S: StateMachine> Snapshots<S> {
             // It was removed during the read, and a newer one takes its place.
             _ if self.len_of(last).is_none() && self.kept.last().is_some_and(|(newest, _)| *newest > last) => None,
             _ => {
-                self.schedule.take_soon(); // Another snapshot must take its place.
+                self.want_file(LogIndex(1)); // Another snapshot must take its place.
                 return Some(News::Unreadable(to, last));
             }
         };
@@ -491,6 +532,7 @@ impl<S: StateMachine> Snapshots<S> {
             self.garbage.push(file_name(damaged));
         }
         self.schedule = Schedule::behind(config, header.last.index);
+        self.light = self.light.take().map(|_| Light::default());
         self.reserve.want();
         Some(News::Restored(applier, header, arriving.asked))
     }
@@ -548,7 +590,8 @@ impl<S: StateMachine> Snapshots<S> {
     /// Checks that no snapshot is forgotten, and no whole one is about to be removed.
     pub fn audit(&self, config: &NodeConfig<S>, applied: LogIndex) -> Result<(), String> {
         let latest = due_behind(config, self.kept.last().map_or(applied, |(last, _)| last.index.max(applied)));
-        ensure!(self.schedule.is_due(latest) || config.machine.save(None).is_none(), "found no snapshot due by index {latest}");
+        let may_wait = self.schedule.bytes_min > 0 || config.machine.save(None).is_none();
+        ensure!(self.schedule.is_due(latest) || may_wait, "found no snapshot due by index {latest}");
         ensure!(
             self.asked.is_empty() || self.is_taking() || self.schedule.is_due(applied),
             "found an order for a snapshot, and none due"
@@ -586,5 +629,54 @@ impl<S: StateMachine> Snapshots<S> {
         }
         self.garbage.extend(gone.into_iter().map(|(last, _)| file_name(last)));
         self.kept.splice(..0, needed);
+    }
+}
+
+/// The files beside [light snapshots](super::light).
+impl<S: StateMachine> Snapshots<S> {
+    #[inline]
+    pub const fn is_light(&self) -> bool {
+        self.light.is_some()
+    }
+
+    /// The last entry of the newest file, if the node takes light snapshots.
+    pub fn newest_beside_light(&self) -> Option<LogId> {
+        self.is_light().then(|| self.kept.last().map(|(last, _)| *last).unwrap_or_default())
+    }
+
+    /// Returns whether a snapshot has a file that is not known to be damaged.
+    pub fn can_send(&self, last: LogId) -> bool {
+        self.undamaged().any(|file| file == last)
+    }
+
+    /// Lets a snapshot with a file be taken once this index is applied.
+    #[cold]
+    pub fn want_file(&mut self, covering: LogIndex) {
+        let is_under_way = self.is_taking() && self.draft.as_ref().is_some_and(|draft| draft.last.index >= covering);
+        match &mut self.light {
+            Some(_) if is_under_way => return,
+            Some(light) => light.wanted_by = Some(light.wanted_by.map_or(covering, |by| by.min(covering))),
+            None => {}
+        }
+        self.schedule.take_by(covering);
+    }
+
+    /// Returns whether somebody waits for a file of the state at this index.
+    pub fn needs_file(&self, applied: LogIndex) -> bool {
+        !self.asked.is_empty() || self.light.as_ref().is_none_or(|light| light.wanted_by.is_some_and(|by| by <= applied))
+    }
+
+    /// Takes out a certain follower that needs a part of a snapshot that cannot be sent.
+    pub fn take_wanted_in_vain(&mut self, is_meant: impl Fn(NodeId) -> bool) -> Option<NodeId> {
+        let being_read = usize::from(self.reading.is_some());
+        let place = self.wanted.iter().skip(being_read).position(|(to, last, _)| is_meant(*to) && !self.can_send(*last))?;
+        self.wanted.remove(being_read + place).map(|(to, ..)| to)
+    }
+
+    /// Removes the files that help nobody any more. Each stays for as many bytes of entries as it has, so that a backup can read it.
+    pub fn remove_stale(&mut self, helps: impl Fn(LogId) -> bool) {
+        let log_bytes = self.light.as_ref().map_or(0, |light| light.log_bytes);
+        let stale = self.kept.extract_if(.., |(last, bytes)| *bytes <= log_bytes && !helps(*last));
+        self.garbage.extend(stale.map(|(last, _)| file_name(last)));
     }
 }

@@ -39,7 +39,7 @@ impl<S: StateMachine> Node<S> {
             last_index,
             commit_index: core.commit_index(),
             applied_index: self.applied(),
-            snapshot: core.snapshot(),
+            snapshot: self.running().and_then(|running| running.snapshots.newest_beside_light()).unwrap_or(core.snapshot()),
             members,
             is_removed: core.is_removed(),
             ..starting

@@ -176,6 +176,9 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         node.answer_when_asked();
         node.apply_when_asked();
         node.expect_meetings();
+        if profile.snapshots_in_proportion {
+            node.snapshot_in_proportion();
+        }
         let open = BTreeMap::new();
         let (halted, stopping, applies) = (None, false, false);
         let (lanes, members_since) = (BTreeMap::new(), None);

@@ -42,6 +42,8 @@ pub(super) struct Profile {
     pub can_read: Option<fn(&[u8]) -> bool>,
     /// True if queries of clients run beside the node, as commands do.
     pub has_slow_queries: bool,
+    /// See [`Node::snapshot_in_proportion`](crate::node::Node::snapshot_in_proportion).
+    pub snapshots_in_proportion: bool,
 }
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {

@@ -24,6 +24,7 @@ mod applying;
 mod identity;
 mod jobs;
 
+mod light;
 mod log_time;
 
 mod shipments;

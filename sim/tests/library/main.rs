@@ -11,6 +11,7 @@ mod crashpoints;
 mod determinism;
 mod disk_conformance;
 mod driver;
+mod light_snapshots;
 mod link_faults;
 mod liveness;
 mod records;

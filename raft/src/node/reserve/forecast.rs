@@ -9,7 +9,7 @@ use crate::log_view::LogView;
 use crate::types::LogIndex;
 
 /// The bytes that an entry may add to the state beside its payload, such as lengths and a session's answer.
-const ENTRY_BYTES: u64 = 32;
+pub(in crate::node) const ENTRY_BYTES: u64 = 32;
 
 /// The least and the most growth of the state for each byte of the log, in eighths of a byte.
 const EIGHTHS: (u64, u64) = (8, 16 * 8);

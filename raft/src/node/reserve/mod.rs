@@ -11,6 +11,7 @@
 
 mod forecast;
 
+pub(super) use self::forecast::ENTRY_BYTES;
 use self::forecast::Forecast;
 use crate::config::Config;
 use crate::log_view::LogView;

@@ -98,6 +98,7 @@ pub(super) struct Settings {
     /// False if no member of an earlier cluster can know the address.
     pub may_be_expected: bool,
     pub snapshot_interval: Option<Duration>,
+    pub has_own_schedule: bool,
     pub stops_when_removed: bool,
     pub adopts: Option<(Config, BTreeMap<NodeId, String>)>,
     pub config: Tune<Config>,
@@ -163,6 +164,7 @@ impl<M: Replicated> Builder<M> {
             is_loopback_only: true,
             may_be_expected: true,
             snapshot_interval: None,
+            has_own_schedule: false,
             stops_when_removed: true,
             adopts: None,
             config: Vec::new(),
@@ -249,8 +251,10 @@ impl<M: Replicated> Builder<M> {
         })
     }
 
-    /// The number of entries between two snapshots. Default 50,000, or 64 MiB of commands if that comes first.
-    pub fn snapshot_every(self, entries: u64) -> Self {
+    /// The number of entries between two snapshots. Default 50,000, or 64 MiB of commands if that comes first. By default, a
+    /// large state also waits until those entries have half the bytes of its last snapshot.
+    pub fn snapshot_every(mut self, entries: u64) -> Self {
+        self.settings.has_own_schedule = true;
         self.tune(move |config| config.snapshots.entries = entries)
     }
 

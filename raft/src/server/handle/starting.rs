@@ -275,6 +275,7 @@ async fn start<M: Replicated, E: Env>(
         address: Some(address.clone()),
         can_read: Some(M::can_read),
         has_slow_queries: !machine.is_quick(),
+        snapshots_in_proportion: !settings.has_own_schedule && (raft.snapshots.entries, raft.snapshots.bytes) == SNAPSHOT_AFTER,
     };
     let config = ServerConfig {
         node: NodeConfig { raft, machine },

@@ -159,7 +159,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             self.audit_synced(node, |file| *file == snapshot);
             self.audit_whole(node, last);
         }
-        if let Observation::SnapshotTaken { last } = observation {
+        if let Observation::SnapshotTaken { last } | Observation::StatePersisted { last } = observation {
             self.audit_purge(node, last.index);
         }
         if let Observation::Purged { through } = observation

@@ -1,7 +1,8 @@
 //! State machines with a disk of their own, in runs with the setting `database`.
 //!
 //! Such a disk has no faults. It is copied before each fault, and a node starts with the last copy. So a node that halts by itself
-//! may find an earlier state than it persisted last, as after the restore of a backup.
+//! may find an earlier state than it persisted last, as after the restore of a backup. A light snapshot relies on the state, so
+//! it is copied at once.
 //! Not here: the disk of the log ([`crate::disk`]).
 
 use squall_raft::applier::StateMachine;

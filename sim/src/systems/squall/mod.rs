@@ -245,6 +245,9 @@ impl<S: Subject> System for S {
         if !run.judge.regrouped.is_empty() {
             run.follow_members();
         }
+        if std::mem::take(&mut run.judge.has_persisted) {
+            run.copy_databases();
+        }
         if !run.judge.saved.is_empty() {
             run.look_at_snapshots();
         }

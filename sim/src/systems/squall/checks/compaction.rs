@@ -29,6 +29,8 @@ const REPEATS_MAX: u32 = 8;
 #[derive(Clone, Debug)]
 pub(crate) struct Compaction {
     trailing_entries: u64,
+    /// True if the bytes of the entries that trail a light snapshot have a limit.
+    has_period_bytes: bool,
     /// The last snapshot of any node: the node, the time, and the last index.
     taken: (u64, u64, u64),
     /// The last index of each node's newest snapshot, and how often it was repeated without a new reason.
@@ -52,6 +54,9 @@ impl Check<Fact<'_>, Known<'_>> for Compaction {
             Fact::Sent { message, .. } => return self.sent(node, message),
             Fact::Took { message, .. } => self.took(node, message),
             Fact::Observed(Observation::SnapshotTaken { last }) => return self.taken(ns, node, last.index.0),
+            Fact::Observed(Observation::StatePersisted { last }) => {
+                self.taken = if self.has_period_bytes { (0, 0, 0) } else { (node, ns, last.index.0) };
+            }
             Fact::Observed(Observation::Purged { through }) if known.sight.disks.is_sound(node) => {
                 return self.purged(ns, node, through.0);
             }
@@ -69,6 +74,7 @@ impl Compaction {
     pub fn new(plan: &Plan) -> Self {
         Self {
             trailing_entries: plan.engine.trailing_entries,
+            has_period_bytes: plan.engine.snapshot_bytes > 0,
             taken: (0, 0, 0),
             repeats: BTreeMap::new(),
             heads: BTreeMap::new(),

@@ -59,6 +59,8 @@ pub struct Judge {
     pub(super) regrouped: Vec<u64>,
     /// Snapshots since the last step, if the members have ever changed: the node, and the last entry.
     pub(super) saved: Vec<(u64, LogId)>,
+    /// True if a node has taken a light snapshot since the last step.
+    pub(super) has_persisted: bool,
     /// Rare events since the last step, with their nodes and times.
     pub(super) to_audit: Vec<(u64, u64, Observation)>,
     /// Changes of the disks that have begun since the last step, with their nodes. They are kept only for drills.
@@ -140,6 +142,7 @@ impl Judge {
             applied_at: BTreeMap::new(),
             regrouped: Vec::new(),
             saved: Vec::new(),
+            has_persisted: false,
             to_audit: Vec::new(),
             disk_ops: plan.engine.disk_drills.then(Vec::new),
             clocks: (RATE_PPM_TRUE, 0),

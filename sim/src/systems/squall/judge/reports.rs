@@ -103,6 +103,10 @@ impl Judge {
                 self.saved.extend((is_on && self.nodes.has_regrouped).then_some((node, last)));
                 self.reached(Mark::SnapshotTaken, Event::SnapshotTaken, node);
             }
+            Observation::StatePersisted { .. } => {
+                self.has_persisted = true;
+                self.sight.happened(Event::SnapshotTaken, node);
+            }
             Observation::LogReplaced { last, hash } => {
                 self.may_have_regrouped(node);
                 if is_on {
@@ -203,7 +207,8 @@ impl Judge {
 /// True for an event whose code seldom runs, and changes much.
 const fn is_rare(observation: &Observation) -> bool {
     use Observation::{
-        LogReplaced, MembersChanged, Mended, Purged, Recovered, RoleChanged, RotFound, SnapshotDropped, SnapshotTaken, Truncated,
+        LogReplaced, MembersChanged, Mended, Purged, Recovered, RoleChanged, RotFound, SnapshotDropped, SnapshotTaken,
+        StatePersisted, Truncated,
     };
     matches!(
         observation,
@@ -216,6 +221,7 @@ const fn is_rare(observation: &Observation) -> bool {
             | RotFound { .. }
             | SnapshotDropped { .. }
             | SnapshotTaken { .. }
+            | StatePersisted { .. }
             | Truncated { .. }
     )
 }

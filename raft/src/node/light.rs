@@ -1,0 +1,72 @@
+//! Light snapshots: the state that a database has persisted takes the place of a snapshot's file.
+//!
+//! ```text
+//!  a snapshot is due ---> persist ---> the log's head is purged
+//!                                 \
+//!                                  +-> a file, only if an operator has asked, or a follower needs one
+//! ```
+//!
+//! A light snapshot has no file, so nobody can take it for a whole one. The core offers followers the newest file that the log still
+//! reaches. If there is none, it offers the persisted state, and the first read of that orders a file. A node whose database is older
+//! than the head of its log starts like one whose snapshot is damaged.
+//!
+//! Not here: the note that the database keeps ([`super::persisted`]), the files ([`super::snapshots`]).
+
+use super::{EffectSink, Node, NodePhase, Running};
+use crate::applier::StateMachine;
+use crate::core::role::Role;
+use crate::core::{self, Core, SnapshotInput};
+use crate::observation::Observation;
+use crate::process::Effects;
+use crate::store::snapshot::SnapshotHeader;
+use crate::types::{LocalTime, LogIndex, NodeId};
+
+/// The entries that trail a light snapshot have at most the bytes of so many periods between two snapshots. A start reads them all.
+const TRAILING_PERIODS: u64 = 4;
+
+impl<S: StateMachine> Node<S> {
+    /// Purges the log behind the state that the database has just persisted.
+    pub(super) fn rely_on_database(&mut self, now: LocalTime, header: &SnapshotHeader, out: &mut Effects<Self>) {
+        let last = header.last;
+        let surplus = self.core().map(|core| end_of_surplus(core, last.index, self.config.raft.snapshots.bytes));
+        let purge_to = self.purge_to(last, surplus.unwrap_or_default());
+        let NodePhase::Running(running) = &mut self.phase else { return };
+        out.observe(Observation::StatePersisted { last });
+        let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
+        snapshots.publish(header);
+        let mut sink = EffectSink { store: &mut self.store, outbox, waiting, snapshots, out };
+        core.handle(now, core::Input::Snapshot(SnapshotInput::Kept { last, purge_to }), &mut sink);
+        snapshots.remove_stale(|file| core.log().holds(file) || file.index > last.index || core.is_sending(file));
+        if !snapshots.can_send(core.snapshot()) {
+            let offered = core.snapshot();
+            running.offer_another(offered);
+        }
+    }
+
+    /// Answers the reads of snapshots that have no file. The core then begins anew with each answer of the follower, until there is one.
+    pub(super) fn order_files(&mut self, now: LocalTime, out: &mut Effects<Self>) {
+        let NodePhase::Running(running) = &mut self.phase else { return };
+        let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
+        while let Some(to) = snapshots.take_wanted_in_vain(|node| !core.membership().is_witness(node)) {
+            // A follower that has died during a transfer would cost a file after each purge.
+            if !snapshots.can_send(core.snapshot()) && is_heard(core, to, self.config.raft.timing.election_timeout_max_ns, now) {
+                snapshots.want_file(LogIndex(1));
+            }
+            let mut sink = EffectSink { store: &mut self.store, outbox, waiting, snapshots, out };
+            core.handle(now, core::Input::Snapshot(SnapshotInput::Read { to, part: None }), &mut sink);
+        }
+    }
+}
+
+fn is_heard(core: &Core, follower: NodeId, span_ns: u64, now: LocalTime) -> bool {
+    let Role::Leader(leader) = core.role() else { return false };
+    leader.progress(follower).is_some_and(|progress| progress.heard_at.is_within_ns(span_ns, now))
+}
+
+/// The last entry that must go, so that the entries between it and `last` are few bytes. A period of 0 bytes sets no limit.
+fn end_of_surplus(core: &Core, last: LogIndex, period_bytes: u64) -> LogIndex {
+    let mut room = period_bytes.saturating_mul(TRAILING_PERIODS);
+    let is_too_much = |index: &LogIndex| room.checked_sub(core.log().payload_bytes(*index)).map(|left| room = left).is_none();
+    let trailing = (core.log().head().index.next().0..=last.0).rev().map(LogIndex);
+    trailing.take_while(|_| period_bytes > 0).find(is_too_much).unwrap_or_default()
+}
