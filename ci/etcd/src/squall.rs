@@ -33,15 +33,16 @@ fn tls(place: &Path) -> Result<Option<Tls>> {
     Ok(place.join("authority.pem").exists().then(read).transpose()?)
 }
 
-pub async fn serve(folder: &Path, address: &str, list: &str) -> Result<()> {
-    let mut builder = Raft::<Map>::builder(folder).listen(address).join(list);
+pub async fn serve<M: Machine>(folder: &Path, address: &str, list: &str) -> Result<()> {
+    let mut builder = Raft::<M>::builder(folder).listen(address).join(list);
     if let Some(tls) = tls(&folder.with_file_name(""))? {
         builder = builder.tls(tls);
     }
     Err(builder.start().await?.ended().await.into())
 }
 
-pub async fn start(place: &Path, has_tls: bool) -> Result<(Processes, Client)> {
+/// `machine` is `map` or `objects`.
+pub async fn start(place: &Path, machine: &str, has_tls: bool) -> Result<(Processes, Client)> {
     fs::create_dir_all(place)?;
     if has_tls {
         let (mut of_authority, mut of_member, key) =
@@ -56,7 +57,7 @@ pub async fn start(place: &Path, has_tls: bool) -> Result<(Processes, Client)> {
     let (addresses, mut processes) = (free_addresses(3)?, Processes(Vec::new()));
     for (at, address) in addresses.iter().enumerate() {
         let mut command = Command::new(std::env::current_exe()?);
-        processes.0.push(command.arg(place.join(at.to_string())).args([address, &addresses.join(",")]).spawn()?);
+        processes.0.push(command.arg(machine).arg(place.join(at.to_string())).args([address, &addresses.join(",")]).spawn()?);
     }
     let native = Native::without_disk;
     let env = tls(place)?

@@ -42,6 +42,7 @@ impl Objects {
         txn.check()?;
         let succeeded = txn.when.iter().all(|condition| self.holds(condition));
         let (mut added, mut replaced, mut deleted) = (0, 0, 0);
+        let mut revisions = Ok(());
         for op in if succeeded { &txn.then } else { &txn.otherwise } {
             match op {
                 Op::Put { key, value, lease } => {
@@ -51,9 +52,13 @@ impl Objects {
                 }
                 Op::Delete(keys) if txn.with_previous => deleted += self.history.range(keys, None).map(Item::bytes).sum::<u64>(),
                 Op::Delete(_) => {}
-                Op::Range(range) | Op::Count(range) => range.revision.map_or(Ok(()), |revision| self.history.keeps(revision))?,
+                Op::Range(Range { revision, .. }) | Op::Count(Range { revision, .. }) => {
+                    revisions = revisions.and_then(|()| revision.map_or(Ok(()), |revision| self.history.keeps(revision)));
+                }
             }
         }
+        // A missing lease is told first, as in etcd.
+        revisions?;
         self.has_room(added.saturating_sub(replaced))?;
         let previous = if txn.with_previous { replaced + deleted } else { 0 };
         at_most(Part::Answer, previous, ANSWER_BYTES_MAX)?;

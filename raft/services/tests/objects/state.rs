@@ -1,0 +1,64 @@
+//! The state machine by itself: a state that was restored from its pieces goes on as the original does.
+
+use std::time::Duration;
+
+use proptest::prelude::*;
+use squall_raft::{Applying, Machine};
+use squall_services::objects::{Command, Keys, LeaseId, Objects, Op, Range, Revision, Settings, Txn};
+
+fn op() -> impl Strategy<Value = Op> {
+    let key = || (0..40_u8).prop_map(|key| [key]);
+    // Long values fill several chunks.
+    let value = || prop_oneof![Just(0), Just(30_000)].prop_map(|length| vec![7; length]);
+    prop_oneof![
+        6 => (key(), value()).prop_map(|(key, value)| Op::put(key, value)),
+        2 => (key(), value(), 1..4_u64).prop_map(|(key, value, lease)| Op::put_with_lease(key, value, LeaseId(lease))),
+        1 => (0..40_u8).prop_map(|first| Op::delete(Keys::between([first], [first + 4]))),
+        1 => (1..60_u64).prop_map(|revision| Op::range(Range::new(Keys::all()).keys_only().at(Revision(revision)))),
+    ]
+}
+
+fn command() -> impl Strategy<Value = Command> {
+    prop_oneof![
+        20 => prop::collection::vec(op(), 1..4).prop_map(|ops| Command::Txn(ops.into_iter().fold(Txn::new(), Txn::then))),
+        2 => (0..60_u64).prop_map(|revision| Command::Compact(Revision(revision))),
+        2 => Just(Command::Grant(Duration::from_secs(1))),
+        1 => (1..4_u64).prop_map(|lease| Command::Renew(LeaseId(lease))),
+        1 => (1..6_u64).prop_map(|stamp| Command::Expire(vec![stamp])),
+        1 => (0..30_u64).prop_map(|revisions| Command::Configure(Settings::default().with_history(revisions, 200_000))),
+    ]
+}
+
+fn encoded(objects: &Objects) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    ciborium::into_writer(objects, &mut bytes).unwrap();
+    bytes
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn pieces_keep_the_state_of_their_moment(commands in prop::collection::vec(command(), 120), moment in 0..120_usize) {
+        let (at, mut original, mut restored) = (Applying::default(), Objects::default(), Objects::default());
+        let (before, behind) = commands.split_at(moment);
+        before.iter().for_each(|command| drop(original.apply(command.clone(), &at)));
+        let pieces = original.pieces();
+        let answers = Vec::from_iter(behind.iter().map(|command| original.apply(command.clone(), &at)));
+        for piece in pieces {
+            prop_assert!(encoded(&piece).len() < 200_000);
+            restored.merge(ciborium::from_reader(&encoded(&piece)[..]).unwrap()).unwrap();
+        }
+        for (command, answer) in behind.iter().zip(answers) {
+            prop_assert_eq!(restored.apply(command.clone(), &at), answer);
+        }
+        prop_assert_eq!(restored.usage(), original.usage());
+        prop_assert!(encoded(&restored) == encoded(&original));
+
+        // Nothing of the past stays behind a compaction.
+        for command in [Command::Configure(Settings::default().with_history(0, 0)), Command::Txn(Txn::new().then(Op::put("last", "")))] {
+            original.apply(command, &at).unwrap();
+        }
+        prop_assert_eq!(original.usage().history_bytes, 0);
+    }
+}
