@@ -145,7 +145,12 @@ impl Members {
         }
     }
 
-    /// The configuration that was in force at an index. The log must reach it.
+    /// The first index whose configuration is known. A node forgets those before the state from which it has started.
+    pub(super) fn known_from(&self) -> LogIndex {
+        self.before.first().map_or(self.since, |(since, _)| *since)
+    }
+
+    /// The configuration that was in force at an index, which must be [known](Self::known_from).
     fn at(&self, index: LogIndex) -> &Configuration {
         let before = || self.before.iter().rev().find(|(since, _)| *since <= index).map(|(_, members)| members);
         if self.since <= index { &self.current } else { before().unwrap_or(&self.current) }
@@ -205,7 +210,7 @@ impl Core {
         } else {
             self.members.before.retain(|(since, _)| *since > last);
             // A node that has lost a newer snapshot has forgotten the changes up to that one.
-            let known = self.members.before.first().map_or(self.members.since, |(since, _)| *since);
+            let known = self.members.known_from();
             let between = self.log.iter().take_while(|(id, _)| id.index < known).filter(|(id, _)| id.index > last);
             let changes = between.filter_map(|(id, payload)| match payload {
                 View::Ready(Payload::Configuration(next)) => Some((id.index, Configuration::clone(next))),

@@ -209,7 +209,7 @@ impl Core {
         let head = self.log.head().index;
         if progress.next <= head {
             match progress.snapshot() {
-                Some(_) => progress.feed_snapshot(self.snapshot),
+                Some(_) => progress.feed_snapshot(self.snapshot_for(to)),
                 None => progress.probe_behind(head),
             }
         }
@@ -329,6 +329,7 @@ impl Core {
 
     #[cold]
     pub(super) fn on_rejected(&mut self, answer: Envelope, prev: LogIndex, hint: LogId, out: &mut impl Output) {
+        let snapshot = self.snapshot_for(answer.from.node);
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(progress) = leader.progress_mut(answer.from.node) else { return };
         if progress.session != answer.session || !progress.rejection_is_news(prev) {
@@ -353,7 +354,7 @@ impl Core {
         let is_purged = is_purged && self.config.bug != Some(crate::mutants::Mutant::S12);
         if is_purged {
             // The follower lacks entries that are purged here.
-            progress.feed_snapshot(self.snapshot);
+            progress.feed_snapshot(snapshot);
             self.replicate(out);
             return;
         }

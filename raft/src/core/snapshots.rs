@@ -285,7 +285,7 @@ impl Core {
         offset: u64,
         out: &mut impl Output,
     ) {
-        let newest = self.snapshot;
+        let newest = self.snapshot_for(answer.from.node);
         let Role::Leader(leader) = &mut self.role else { return };
         let Some(progress) = leader.progress_mut(answer.from.node) else { return };
         if damaged && progress.snapshot().is_none() {
@@ -329,7 +329,7 @@ impl Core {
     }
 
     fn send_part(&mut self, to: NodeId, part: Option<Box<SnapshotPart>>, out: &mut impl Output) {
-        let newest = self.snapshot;
+        let newest = self.snapshot_for(to);
         let Role::Leader(leader) = &mut self.role else { return };
         let round = leader.round;
         let Some(progress) = leader.progress_mut(to) else { return };

@@ -19,7 +19,7 @@ use super::role::Role;
 use super::{Core, Output, quorum};
 use crate::membership::Configuration;
 use crate::message::Envelope;
-use crate::types::{LocalTime, LogIndex, NodeId};
+use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 
 /// The state that only a witness needs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -127,6 +127,14 @@ impl Core {
             return None;
         }
         self.is_witness().then_some(self.witness.replicated)
+    }
+
+    /// The last entry of the snapshot for a follower. That of a witness is made from the log and the members at that entry. A
+    /// leader that has started from a database may offer replicas an older file, whose members it does not know.
+    pub(super) fn snapshot_for(&self, follower: NodeId) -> LogId {
+        let known = self.members.known_from().min(self.commit);
+        let is_too_old = (LogIndex(1)..known).contains(&self.snapshot.index) && self.membership().is_witness(follower);
+        is_too_old.then(|| self.log.id_at(known)).flatten().unwrap_or(self.snapshot)
     }
 
     /// Returns whether a follower can use the snapshots of this leader.
