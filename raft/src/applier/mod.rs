@@ -115,6 +115,13 @@ pub trait StateMachine: Clone {
     fn has_light_snapshots(&self) -> bool {
         false
     }
+
+    /// Returns whether a snapshot should be taken ahead of the schedule, for example because [`Self::persist`] would free much
+    /// space. The node asks after each entry. The default is false.
+    #[inline]
+    fn wants_snapshot(&self) -> bool {
+        false
+    }
 }
 
 /// The place of a command in the log. It is the same at all members, and at each replay.

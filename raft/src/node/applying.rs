@@ -267,6 +267,10 @@ impl<S: StateMachine> Node<S> {
         running.core.note_unapplied(running.seat.unapplied_bytes);
         if let Some(begun) = job.saved {
             self.begin_snapshot(now, begun, out);
+            // That snapshot has reset the schedule, and lacks the commands of this job.
+            if let NodePhase::Running(running) = &mut self.phase {
+                running.schedule_wanted_snapshot();
+            }
         }
         self.follow_up(now, out);
     }
@@ -330,11 +334,21 @@ impl<S: StateMachine> Running<S> {
         }
     }
 
+    /// Lets a snapshot become due if the state machine wants one, and has applied anything since the latest one.
+    #[inline]
+    fn schedule_wanted_snapshot(&mut self) {
+        if self.seat.here().is_some_and(|applier| applier.machine().wants_snapshot()) {
+            let schedule = &mut self.snapshots.schedule;
+            schedule.take_by(schedule.latest().next());
+        }
+    }
+
     /// Tells observers and clients about an applied entry.
     #[inline(always)] // The outcome then stays in registers.
     pub(super) fn publish(&mut self, applied: Applied, out: &mut Effects<Node<S>>) {
         let Applied { id, bytes, outcome, digest, began, expired } = applied;
         self.snapshots.schedule.note_applied(bytes);
+        self.schedule_wanted_snapshot();
         if self.seat.here().is_some_and(|applier| applier.witness().is_some()) {
             return; // Nothing happened.
         }
