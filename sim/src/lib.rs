@@ -59,8 +59,9 @@ mod harness;
 mod deprecated;
 
 pub use campaign::single::{How, Judged, judge};
+pub use disk::Volume;
 #[cfg(feature = "harness")]
-pub use harness::{Draw, Storm, subject_main};
+pub use harness::{Draw, Storm, Testable, subject_main};
 pub use plan::Plan;
 pub use run::clients::subject::{Ask, Subject};
 pub use scenario::Scenario;

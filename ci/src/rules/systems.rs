@@ -21,7 +21,10 @@ const EXCEPTIONS: &[(&str, &str)] = &[
     ("sim/src/scenario/check.rs", "the bounds of those settings"),
     ("sim/src/scenario/fault/message_kind.rs", "scenario files name the engine's kinds of messages"),
     ("sim/src/run/clients/mod.rs", "the default type of request in the released `ClientAction`"),
-    ("sim/src/disk/", "the zeros that a log writes ahead, and the segment in the released `DiskFault::RotIn`"),
+    (
+        "sim/src/disk/",
+        "the trait of a `Volume`, the zeros that a log writes ahead, and the segment in the released `DiskFault::RotIn`",
+    ),
     ("sim/src/world/fold.rs", "the same zeros, which are hashed by their length"),
     ("sim/src/cli/bugs.rs", "the engine's mutants"),
 ];

@@ -157,6 +157,13 @@ pub trait Arena<P: Process>: Sized {
     /// Calls `look` with a node's process; `None` if the node is down.
     fn with_process<R>(&self, node: NodeId, look: impl FnOnce(&P) -> R) -> Option<R>;
 
+    /// A copy of a process from the moment when it last persisted a state outside of its disk, if that was since the last call. Only
+    /// an arena whose processes lend their state to other tasks needs it, because [`Self::with_process`] may not see that state.
+    #[doc(hidden)]
+    fn take_persisted(&self, _node: NodeId) -> Option<P> {
+        None
+    }
+
     /// The state of a node's process; `None` if there is no such node.
     fn status(&self, node: NodeId) -> Option<Status> {
         Some(self.with_process(node, |_| Status::Up).unwrap_or(Status::Down))

@@ -24,6 +24,7 @@ mod order;
 mod power;
 #[cfg(test)]
 mod tests;
+mod volume;
 
 use std::sync::Arc;
 
@@ -35,6 +36,7 @@ pub use content::Content;
 pub use device::{Crash, DiskWeather};
 pub use fault::{DiskAnomaly, DiskFault, FaultOutcome, Kinds, SlipKind};
 pub use power::{PowerLoss, WriteFate};
+pub use volume::Volume;
 
 use device::Field;
 use directory::{Change, FileId, Folder};

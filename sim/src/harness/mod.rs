@@ -5,6 +5,7 @@
 //!
 //! Read next: [`system`], which runs the state machine; [`trials`], the tests.
 
+mod database;
 mod draw;
 pub(crate) mod guard;
 mod operations;
@@ -14,6 +15,7 @@ mod system;
 mod trials;
 mod typed;
 
+use std::fmt::Display;
 use std::panic::Location;
 use std::path::Path;
 use std::process::ExitCode;
@@ -25,7 +27,9 @@ use squall_raft::server::handle::Replicated;
 pub use self::draw::Draw;
 use self::system::OwnSystem;
 use self::typed::Rules;
+pub use self::typed::Testable;
 use crate::cli::program::{PREFIX, Program};
+use crate::disk::Volume;
 use crate::run::subject::Subject;
 use crate::scenario::{self, ScenarioError, Source};
 
@@ -51,7 +55,7 @@ const DEFAULT_SCENARIOS: [&str; 3] = ["leader-crash", "lossy-network", "snapshot
 /// }
 /// ```
 #[must_use = "`main` runs it"]
-pub struct Storm<M: Machine> {
+pub struct Storm<M: Testable> {
     name: String,
     bundled: Option<Vec<String>>,
     rules: Rules<M>,
@@ -66,7 +70,17 @@ impl<M: Machine> Default for Storm<M> {
 impl<M: Machine> Storm<M> {
     /// A storm whose operations are the variants of [`Machine::Command`]. Their fields are [drawn](Draw::any) from the seed.
     pub fn new() -> Self {
-        Self { name: <M as Replicated>::Inner::name().to_owned(), bundled: None, rules: Rules::new() }
+        let rules = Rules::new(Box::new(|_| Ok(Default::default())), false);
+        Self { name: <M as Replicated>::Inner::name().to_owned(), bundled: None, rules }
+    }
+}
+
+impl<M: Testable> Storm<M> {
+    /// A storm for a state machine that [persists](squall_raft::StateMachine::persist) its state in files of its own. `open` is
+    /// called at each start of a node, with the files that a power loss has left. An error fails the run.
+    pub fn on_disk<E: Display>(name: &str, open: impl Fn(Volume) -> Result<M::Inner, E> + Send + Sync + 'static) -> Self {
+        let rules = Rules::new(Box::new(move |volume| open(volume).map_err(|why| why.to_string())), true);
+        Self { name: name.to_owned(), bundled: None, rules }
     }
 
     /// Sets the name by which records know this system. The default is the name of the type, as serde knows it.
@@ -79,6 +93,11 @@ impl<M: Machine> Storm<M> {
     pub fn bundled(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.bundled.get_or_insert_default().extend(names.into_iter().map(Into::into));
         self
+    }
+
+    /// Adds a scenario file, or a folder of them, by its path in the package. Unlike `scenarios/`, other test targets do not run it.
+    pub fn scenarios(self, path: &str) -> Self {
+        self.bundled([path])
     }
 
     /// Adds an operation, or replaces the one with this name. `draw` must take all its randomness from its argument.
@@ -103,8 +122,24 @@ impl<M: Machine> Storm<M> {
         self
     }
 
+    /// Adds a checker with a state of its own. `step` gets all commands and queries with their answers, in the order of the log,
+    /// and says what is wrong. Unlike a [model](Self::model), it need not make the answers.
+    pub fn check<T: Clone + Send + Sync + 'static>(
+        mut self,
+        name: &str,
+        initial: T,
+        step: impl Fn(&mut T, &M::Command, &M::Answer) -> Result<(), String> + Copy + Send + Sync + 'static,
+    ) -> Self {
+        let make = move || {
+            let mut state = initial.clone();
+            Box::new(move |command: &_, answer: &_| step(&mut state, command, answer)) as _
+        };
+        self.rules.checks.push((name.to_owned(), Box::new(make)));
+        self
+    }
+
     /// Adds a rule that must hold after each command.
-    pub fn invariant(mut self, name: &str, holds: impl Fn(&M) -> bool + Send + Sync + 'static) -> Self {
+    pub fn invariant(mut self, name: &str, holds: impl Fn(&M::State) -> bool + Send + Sync + 'static) -> Self {
         self.rules.invariants.push((name.to_owned(), Box::new(holds)));
         self
     }

@@ -13,7 +13,7 @@ use crate::campaign::panics;
 
 const MILLION: u64 = 1_000_000;
 
-/// The methods of a [`StateMachine`] that a typed one implements, as a trait object.
+/// The methods of a [`StateMachine`] as a trait object.
 pub(super) trait Erased: Send {
     fn apply_at(&mut self, at: &Applying, command: &[u8]) -> Bytes;
     fn query(&self, query: &[u8]) -> Bytes;
@@ -21,9 +21,18 @@ pub(super) trait Erased: Send {
     fn digest(&self) -> u64;
     fn save(&self, from: Option<&[u8]>) -> Option<Part>;
     fn restore(&mut self, part: &[u8]) -> Result<(), RestoreError>;
+    fn persist(&mut self, note: &dyn Fn() -> Vec<u8>);
+    fn persisted(&self) -> Option<Bytes>;
+    fn has_light_snapshots(&self) -> bool;
+    fn wants_snapshot(&self) -> bool;
     fn copy(&self) -> Box<dyn Erased>;
     fn view(&self) -> Box<dyn Erased>;
     fn fresh(&self) -> Box<dyn Erased>;
+
+    /// As [`Subject::after_crash`](crate::Subject::after_crash).
+    fn after_crash(&self) -> Option<Box<dyn Erased>> {
+        None
+    }
 }
 
 impl<S: StateMachine + Send + 'static> Erased for S {
@@ -51,6 +60,22 @@ impl<S: StateMachine + Send + 'static> Erased for S {
         StateMachine::restore(self, part)
     }
 
+    fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {
+        StateMachine::persist(self, note);
+    }
+
+    fn persisted(&self) -> Option<Bytes> {
+        StateMachine::persisted(self)
+    }
+
+    fn has_light_snapshots(&self) -> bool {
+        StateMachine::has_light_snapshots(self)
+    }
+
+    fn wants_snapshot(&self) -> bool {
+        StateMachine::wants_snapshot(self)
+    }
+
     fn copy(&self) -> Box<dyn Erased> {
         Box::new(self.clone())
     }
@@ -73,7 +98,7 @@ pub(super) struct Replica {
 }
 
 impl Replica {
-    fn beside(&self, inner: Box<dyn Erased>) -> Self {
+    pub fn beside(&self, inner: Box<dyn Erased>) -> Self {
         Self { inner, guard: Arc::clone(&self.guard), refused_ppm: self.refused_ppm }
     }
 
@@ -113,11 +138,28 @@ impl StateMachine for Replica {
         }
         // A server would drop the snapshot, and its log would grow for ever.
         let refused = || panics::raise(format!("the state of {} cannot be encoded and decoded again", self.guard.name));
-        self.inner.save(from).or_else(refused)
+        self.guard.call("while a snapshot is saved", || self.inner.save(from)).or_else(refused)
     }
 
     fn restore(&mut self, part: &[u8]) -> Result<(), RestoreError> {
-        self.inner.restore(part)
+        self.guard.call("while a snapshot is restored", || self.inner.restore(part))
+    }
+
+    fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {
+        self.guard.call("in `persist`", || self.inner.persist(note));
+        self.checked(());
+    }
+
+    fn persisted(&self) -> Option<Bytes> {
+        self.guard.call("at its start", || self.inner.persisted())
+    }
+
+    fn has_light_snapshots(&self) -> bool {
+        self.guard.call("at its start", || self.inner.has_light_snapshots())
+    }
+
+    fn wants_snapshot(&self) -> bool {
+        self.inner.wants_snapshot()
     }
 
     fn view(&self) -> Self {

@@ -10,6 +10,7 @@ use squall_checkers::history::Outcome;
 use squall_checkers::model::Model;
 use squall_checkers::violation::{Property, Violation};
 
+use super::database::Database;
 use super::guard::Guard;
 use super::operations::{self, Operations};
 use super::replica::Replica;
@@ -18,6 +19,7 @@ use crate::campaign::single::{How, Judged, Ran};
 use crate::campaign::sweep::Named;
 use crate::campaign::system::AnySystem;
 use crate::campaign::verdict::Failure;
+use crate::disk::Volume;
 use crate::plan::{Operation, Plan};
 use crate::run::clients::log_order::{LogJudge, Placed, Wrong};
 use crate::run::settings::SettingsError;
@@ -51,8 +53,7 @@ impl AnySystem for OwnSystem {
         let mut plan = Plan::draw(&named.name, &named.scenario, seed);
         // That client does not tell the session of a command, so a command without an answer could not be found in the log.
         plan.engine.cluster_clients = false;
-        // A typed state machine is no database.
-        plan.engine.database = false;
+        plan.engine.database = self.code.has_files();
         self.operations.fill(&mut plan, &named.scenario.disk.choices.own.weights, &*self.code, &Guard::new(&self.name));
         plan
     }
@@ -88,7 +89,13 @@ impl Subject for OwnSubject {
     type Model = Texts;
 
     fn machine(&self) -> Replica {
-        Replica { inner: self.code.replica(), guard: Arc::clone(&self.guard), refused_ppm: 0 }
+        let (code, volume) = (Arc::clone(&self.code), Volume::new());
+        let inner = if code.has_files() { Box::new(Database::on(code, volume)) } else { code.replica(volume) };
+        Replica { inner, guard: Arc::clone(&self.guard), refused_ppm: 0 }
+    }
+
+    fn after_crash(&self, database: &Replica) -> Option<Replica> {
+        database.inner.after_crash().map(|inner| database.beside(inner))
     }
 
     fn refusing_snapshots(&self, machine: Replica, refused_ppm: u64) -> Replica {
@@ -121,7 +128,7 @@ impl Subject for OwnSubject {
 
 impl LogJudge<Texts> for OwnSubject {
     fn judge(&self, log: &[Placed<'_, Texts>]) -> Result<(), Wrong> {
-        const WHAT: &str = "in its model, an invariant or a mark";
+        const WHAT: &str = "in its model, a check, an invariant or a mark";
         let mut reference = self.guard.call(WHAT, || self.code.fresh());
         let marks = &mut *self.guard.marks();
         for (at, Placed { index, is_read, operation }) in log.iter().enumerate() {

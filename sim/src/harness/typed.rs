@@ -3,38 +3,58 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use squall_checkers::violation::Property;
 use squall_raft::server::handle::Replicated;
 use squall_raft::types::{LogIndex, Term};
-use squall_raft::{Applying, Machine};
+use squall_raft::{Applying, StateMachine};
 
 use super::draw::Draw;
 use super::replica::Erased;
+use crate::campaign::panics;
+use crate::disk::Volume;
 use crate::plan::text::line;
 
 /// The name of the only operation of a command that is no enum.
 const COMMAND: &str = "Command";
 
-/// The text for a query that [`Machine::query`] does not answer in the present state.
+/// The text for a query that the state machine does not answer in the present state.
 const NO_ANSWER: &str = "no answer";
 
-type DrawFn<M> = Box<dyn Fn(&mut Draw) -> <M as Machine>::Command + Send + Sync>;
-type Step<M> = Box<dyn FnMut(<M as Machine>::Command) -> <M as Machine>::Answer>;
-type Invariant<M> = Box<dyn Fn(&M) -> bool + Send + Sync>;
-type Mark<M> = Box<dyn Fn(&<M as Machine>::Command, &<M as Machine>::Answer) -> bool + Send + Sync>;
+/// A state machine whose commands and answers can be written as text. Each [`Machine`](squall_raft::Machine) is one.
+pub trait Testable: Replicated<Command: Serialize + DeserializeOwned, Answer: Serialize> {}
+
+impl<M: Replicated<Command: Serialize + DeserializeOwned, Answer: Serialize>> Testable for M {}
+
+type Open<M> = Box<dyn Fn(Volume) -> Result<<M as Replicated>::Inner, String> + Send + Sync>;
+type Make<T> = Box<dyn Fn() -> T + Send + Sync>;
+type Check<M> = Box<dyn FnMut(&<M as Replicated>::Command, &<M as Replicated>::Answer) -> Result<(), String>>;
+type DrawFn<M> = Box<dyn Fn(&mut Draw) -> <M as Replicated>::Command + Send + Sync>;
+type Step<M> = Box<dyn FnMut(<M as Replicated>::Command) -> <M as Replicated>::Answer>;
+type Invariant<M> = Box<dyn Fn(&<M as Replicated>::State) -> bool + Send + Sync>;
+type Mark<M> = Box<dyn Fn(&<M as Replicated>::Command, &<M as Replicated>::Answer) -> bool + Send + Sync>;
 
 /// All that the user has said about a state machine.
-pub(super) struct Rules<M: Machine> {
+pub(super) struct Rules<M: Testable> {
     /// Operations that were added or replaced; `None` for one that was left out.
     pub operations: BTreeMap<String, Option<DrawFn<M>>>,
-    pub model: Option<Box<dyn Fn() -> Step<M> + Send + Sync>>,
+    open: Open<M>,
+    has_files: bool,
+    pub model: Option<Make<Step<M>>>,
+    pub checks: Vec<(String, Make<Check<M>>)>,
     pub invariants: Vec<(String, Invariant<M>)>,
     pub marks: Vec<(String, Mark<M>)>,
 }
 
-impl<M: Machine> Rules<M> {
-    pub const fn new() -> Self {
-        Self { operations: BTreeMap::new(), model: None, invariants: Vec::new(), marks: Vec::new() }
+impl<M: Testable> Rules<M> {
+    pub fn new(open: Open<M>, has_files: bool) -> Self {
+        let (operations, model, checks, invariants, marks) = Default::default();
+        Self { operations, open, has_files, model, checks, invariants, marks }
+    }
+
+    fn start(&self, volume: Volume) -> M::Inner {
+        (self.open)(volume).unwrap_or_else(|why| panics::raise(format!("the state machine cannot open its files: {why}")))
     }
 }
 
@@ -55,7 +75,10 @@ pub(super) trait Code: Send + Sync {
     fn decode(&self, answer: Bytes, is_query: bool) -> String;
 
     /// A state machine for a node.
-    fn replica(&self) -> Box<dyn Erased>;
+    fn replica(&self, volume: Volume) -> Box<dyn Erased>;
+
+    /// Returns whether the state machine uses its volume.
+    fn has_files(&self) -> bool;
 
     /// A state machine and a model that have applied nothing.
     fn fresh(&self) -> Box<dyn Reference + '_>;
@@ -78,11 +101,11 @@ pub(super) const fn place(index: LogIndex) -> Applying {
     Applying::new(index, Term(1))
 }
 
-fn parse<M: Machine>(command: &str) -> Result<M::Command, String> {
+fn parse<M: Testable>(command: &str) -> Result<M::Command, String> {
     ron::from_str(command).map_err(|error| error.code.to_string())
 }
 
-impl<M: Machine> Code for Rules<M> {
+impl<M: Testable> Code for Rules<M> {
     fn operations(&self, draw: &mut Draw) -> Result<Vec<String>, String> {
         let variants = draw.variants::<M::Command>();
         let has_own = self.operations.values().any(Option::is_some);
@@ -110,32 +133,38 @@ impl<M: Machine> Code for Rules<M> {
     }
 
     fn encode(&self, command: &str) -> Result<(Bytes, bool), String> {
-        let bytes = <M as Replicated>::encode(parse::<M>(command)?).map_err(|why| why.to_string())?;
-        Ok((bytes, M::default().query(parse::<M>(command)?).is_some()))
+        let bytes = M::encode(parse::<M>(command)?).map_err(|why| why.to_string())?;
+        let is_query = M::decode(StateMachine::query(&(self.open)(Volume::new())?, &bytes)).is_ok();
+        Ok((bytes, is_query))
     }
 
     fn decode(&self, answer: Bytes, is_query: bool) -> String {
-        <M as Replicated>::decode(answer)
-            .map_or_else(|why| if is_query { NO_ANSWER.to_owned() } else { why }, |answer| line(&answer))
+        M::decode(answer).map_or_else(|why| if is_query { NO_ANSWER.to_owned() } else { why }, |answer| line(&answer))
     }
 
-    fn replica(&self) -> Box<dyn Erased> {
-        Box::<<M as Replicated>::Inner>::default()
+    fn replica(&self, volume: Volume) -> Box<dyn Erased> {
+        Box::new(self.start(volume))
+    }
+
+    fn has_files(&self) -> bool {
+        self.has_files
     }
 
     fn fresh(&self) -> Box<dyn Reference + '_> {
-        Box::new(Copy { rules: self, machine: M::default(), model: self.model.as_ref().map(|make| make()) })
+        let checks = self.checks.iter().map(|(_, make)| make()).collect();
+        Box::new(Copy { rules: self, machine: self.start(Volume::new()), checks, model: self.model.as_ref().map(|make| make()) })
     }
 }
 
 /// A copy of the state machine that meets no faults.
-struct Copy<'a, M: Machine> {
+struct Copy<'a, M: Testable> {
     rules: &'a Rules<M>,
-    machine: M,
+    machine: M::Inner,
+    checks: Vec<Check<M>>,
     model: Option<Step<M>>,
 }
 
-impl<M: Machine> Reference for Copy<'_, M> {
+impl<M: Testable> Reference for Copy<'_, M> {
     fn step(
         &mut self,
         entry: Option<u64>,
@@ -144,16 +173,22 @@ impl<M: Machine> Reference for Copy<'_, M> {
         marks: &mut BTreeSet<String>,
     ) -> Result<(), (Property, String)> {
         let command = || parse::<M>(command).expect("a client has sent it");
-        let own = match entry {
-            Some(index) => Some(self.machine.apply(command(), &place(LogIndex(index)))),
-            None => self.machine.query(command()),
-        };
-        let broken = self.rules.invariants.iter().filter(|_| entry.is_some()).find(|(_, holds)| !holds(&self.machine));
+        let bytes = M::encode(command()).expect("a client has sent it");
+        let own = M::decode(match entry {
+            Some(index) => StateMachine::apply_at(&mut self.machine, &place(LogIndex(index)), &bytes),
+            None => StateMachine::query(&self.machine, &bytes),
+        })
+        .ok();
+        let state = M::state(&self.machine).filter(|_| entry.is_some());
+        let broken = state.and_then(|state| self.rules.invariants.iter().find(|(_, holds)| !holds(state)));
         if let Some((name, _)) = broken {
             return Err((Property::StateMachineSafety, format!("breaks the invariant {name:?}")));
         }
-        if let (Some(own), false) = (&own, self.rules.marks.is_empty()) {
+        if let (Some(own), false) = (&own, self.rules.marks.is_empty() && self.checks.is_empty()) {
             let command = command();
+            for ((name, _), check) in self.rules.checks.iter().zip(&mut self.checks) {
+                check(&command, own).map_err(|why| (Property::Linearizability, format!("fails the check {name:?}: {why}")))?;
+            }
             marks.extend(
                 self.rules.marks.iter().filter(|(_, is_reached)| is_reached(&command, own)).map(|(name, _)| name.clone()),
             );

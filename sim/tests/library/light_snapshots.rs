@@ -60,7 +60,6 @@ impl Subject for Light {
 
 #[test]
 fn light_snapshots_weather_the_storm() {
-    #[expect(clippy::disallowed_methods, reason = "the number of seeds changes no run")]
     let seeds = std::env::var("LIGHT_SEEDS").map_or(2, |seeds| seeds.parse().expect("a number"));
     let (mut failures, mut reached) = (Vec::new(), [false; 3]);
     for name in ["snapshots/databases", "snapshots/any", "snapshots/few-writes", "disks/any", "members/any", "general"] {

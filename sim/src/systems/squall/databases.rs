@@ -26,7 +26,8 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     pub(super) fn copy_databases(&mut self) {
         for node in self.arena.node_ids().filter(|_| self.plan.engine.database) {
             let copy = |process: &Node<S::Machine>| self.system.after_crash(process.applier()?.machine());
-            if let Some(database) = self.arena.with_process(node, copy).flatten() {
+            let earlier = self.arena.take_persisted(node);
+            if let Some(database) = self.arena.with_process(node, copy).flatten().or_else(|| copy(&earlier?)) {
                 self.state.databases.insert(node, database);
             }
         }

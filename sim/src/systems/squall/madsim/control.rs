@@ -57,12 +57,12 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         let apply_time = (host.config.raft.cluster, host.config.raft.apply_time_ns);
         let queue = if self.driver.is_some_and(|driver| driver.is_tight) { Queue::OfLog(Arc::default()) } else { Queue::Only };
         let env = SimEnv { shared: Arc::clone(&self.shared), machine: at, boot: boot.number, apply_time, queue };
-        let (slot, shared) = (Arc::clone(&host.server), Arc::clone(&self.shared));
+        let (slot, persisted, shared) = (Arc::clone(&host.server), Arc::clone(&host.persisted), Arc::clone(&self.shared));
         let handle = self.runtime.handle();
         handle.restart(host.madsim);
         if let Some(machine) = handle.get_node(host.madsim) {
             machine.spawn(async move {
-                let scribe = Scribe::new(Arc::clone(&shared), node, at);
+                let scribe = Scribe::new(Arc::clone(&shared), node, at, persisted);
                 match Server::start(env, config, scribe).await {
                     Ok(server) => *lock(&slot) = Some(server),
                     Err(_) => shared.write(Entry::Halted { node, reason: "the server did not start" }),

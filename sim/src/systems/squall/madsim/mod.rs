@@ -116,6 +116,7 @@ struct Host<M: StateMachine + Send + 'static> {
     clock_offset_ns: u64,
     madsim: madsim::task::NodeId,
     server: Slot<M>,
+    persisted: tap::Persisted<M>,
 }
 
 /// A cluster of production drivers on madsim.
@@ -191,6 +192,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
                 clock_offset_ns: 0,
                 madsim: machine(at).id(),
                 server: Arc::default(),
+                persisted: Arc::default(),
             })
             .collect();
         let clients = machine(hosts.len());
@@ -424,6 +426,10 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
         let host = &self.hosts[self.position(node)?];
         // Without waiting: nobody else would end the work of a state machine.
         lock(&host.server).as_ref().map(|server| server.look(look))
+    }
+
+    fn take_persisted(&self, node: NodeId) -> Option<Node<M>> {
+        lock(&self.hosts[self.position(node)?].persisted).take()
     }
 
     fn status(&self, node: NodeId) -> Option<Status> {

@@ -1,21 +1,25 @@
 //! Records the inputs and effects of a node in the journal, and judges the driver's times and reasons to close a connection.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use squall_raft::applier::StateMachine;
 use squall_raft::node::Node;
 use squall_raft::node::request::{Refused, Reply};
+use squall_raft::observation::Observation;
 use squall_raft::process::{Effect, Input};
 use squall_raft::server::tap::Tap;
 use squall_raft::types::{LocalTime, NodeId};
 
 use super::journal::Entry;
-use super::shared::Shared;
+use super::shared::{Shared, lock};
 use super::{audit, wire};
 
+/// A copy of a node right behind its last light snapshot, until the run takes it.
+pub(super) type Persisted<M> = Arc<Mutex<Option<Node<M>>>>;
+
 /// Observes one boot of a node.
-pub(super) struct Scribe {
+pub(super) struct Scribe<M: StateMachine> {
     shared: Arc<Shared>,
     node: NodeId,
     /// The position of its machine.
@@ -24,12 +28,15 @@ pub(super) struct Scribe {
     now_ns: Option<u64>,
     /// The time of the last message from each other member, on the node's clock.
     heard: BTreeMap<NodeId, LocalTime>,
+    /// True if the present step has taken a light snapshot.
+    has_persisted: bool,
+    persisted: Persisted<M>,
 }
 
-impl Scribe {
+impl<M: StateMachine> Scribe<M> {
     /// Observes a node from its boot on.
-    pub(super) fn new(shared: Arc<Shared>, node: NodeId, machine: usize) -> Self {
-        Self { shared, node, machine, now_ns: None, heard: BTreeMap::new() }
+    pub(super) fn new(shared: Arc<Shared>, node: NodeId, machine: usize, persisted: Persisted<M>) -> Self {
+        Self { shared, node, machine, now_ns: None, heard: BTreeMap::new(), has_persisted: false, persisted }
     }
 
     fn write(&self, entry: Entry) {
@@ -37,7 +44,7 @@ impl Scribe {
     }
 }
 
-impl<M: StateMachine> Tap<M> for Scribe {
+impl<M: StateMachine + Send + 'static> Tap<M> for Scribe<M> {
     fn input(&mut self, now: LocalTime, input: &Input<Node<M>>) {
         self.now_ns = Some(self.shared.now_ns());
         if let Some(violation) = audit::time(self.node, now, self.shared.local_now(self.machine)) {
@@ -71,7 +78,10 @@ impl<M: StateMachine> Tap<M> for Scribe {
                 self.shared.machine(self.machine).orders.ask(*op, what.clone());
                 self.write(Entry::DiskStarted { node, op: *op, what: what.clone() });
             }
-            Effect::Observe(observation) => self.write(Entry::Observed { node, observation: *observation }),
+            Effect::Observe(observation) => {
+                self.has_persisted |= matches!(observation, Observation::StatePersisted { .. });
+                self.write(Entry::Observed { node, observation: *observation });
+            }
             Effect::Halt { reason } => {
                 self.shared.machine(self.machine).orders.halt();
                 self.write(Entry::Halted { node, reason });
@@ -82,6 +92,12 @@ impl<M: StateMachine> Tap<M> for Scribe {
                 }
                 self.shared.judge(wire::reply(reply));
             }
+        }
+    }
+
+    fn settled(&mut self, _now: LocalTime, node: &Node<M>) {
+        if std::mem::take(&mut self.has_persisted) {
+            *lock(&self.persisted) = Some(node.clone());
         }
     }
 
