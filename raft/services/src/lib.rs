@@ -11,5 +11,13 @@ pub mod commit_log;
 pub mod objects;
 
 #[cfg(any(feature = "commit-log", feature = "objects"))]
-#[allow(dead_code)]
+mod link;
+
+#[cfg(any(feature = "commit-log", feature = "objects"))]
 mod mutants;
+
+/// Takes a lock although a thread has panicked with it. That panic has ended its member or replicator already.
+#[cfg(any(feature = "commit-log", feature = "objects"))]
+fn lock<T: ?Sized>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+}

@@ -1,5 +1,24 @@
 //! A log of records: on one machine, replicated by Raft, or copied from other servers.
+//!
+#![doc = include_str!("../../docs/commit-log.md")]
 
+mod distributed;
 mod local;
+mod replicator;
 
-pub use local::{Damage, DamageKind, Log, LogError, LogOptions, Reader, Record};
+pub use self::distributed::{
+    Answer, BATCH_BYTES_MAX, Command, CommitLog, Consumer, DistributedLog, Error, RECORD_BYTES_MAX, Server, Usage,
+};
+pub use self::local::{Damage, DamageKind, Log, LogError, LogOptions, Reader, Record};
+pub use self::replicator::{Replicator, ReplicatorBuilder, ReplicatorError, Source};
+
+/// Appends a value in CBOR to some bytes.
+fn encode(value: &impl serde::Serialize, mut bytes: Vec<u8>) -> Vec<u8> {
+    ciborium::into_writer(value, &mut bytes).expect("the types of this module can be encoded");
+    bytes
+}
+
+/// The value in some bytes of CBOR, if they hold nothing else.
+fn decode<T: serde::de::DeserializeOwned>(mut bytes: &[u8]) -> Option<T> {
+    ciborium::from_reader(&mut bytes).ok().filter(|_| bytes.is_empty())
+}

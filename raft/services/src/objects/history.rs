@@ -13,6 +13,7 @@ use super::chunks::{Chunks, Position, Version};
 use super::error::Error;
 use super::item::{Event, Item, Revision};
 use super::keys::Keys;
+use crate::mutants;
 
 /// A page of a watch ends behind so many bytes of events.
 const PAGE_BYTES: u64 = 256 << 10;
@@ -47,19 +48,21 @@ impl Default for History {
 
 /// The events that a watch needs next.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct Want {
-    pub(super) keys: Keys,
-    pub(super) from: Position,
-    pub(super) with_previous: bool,
+    pub keys: Keys,
+    pub from: Position,
+    pub with_previous: bool,
 }
 
 /// Some events for a watch. The last revision goes on in the next page if `next` lies within it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct Page {
-    pub(super) events: Vec<Event>,
-    pub(super) next: Position,
+    pub events: Vec<Event>,
+    pub next: Position,
     /// True if the member has no event from `next` on.
-    pub(super) is_last: bool,
+    pub is_last: bool,
 }
 
 impl History {
@@ -135,7 +138,7 @@ impl History {
             if bytes >= PAGES_AT_ONCE * PAGE_BYTES || looks >= PAGES_AT_ONCE * PAGE_LOOKS {
                 break;
             }
-            let is_kept = want.from.0 >= self.compacted;
+            let is_kept = want.from.0 >= self.compacted || mutants::is_on("objects/watch-skips-compacted-events");
             pages.push(if is_kept { Ok(self.page(want, &mut bytes, &mut looks)) } else { Err(self.too_old(want.from.0)) });
         }
         pages

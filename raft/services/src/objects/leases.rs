@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::error::Error;
 use super::item::LeaseId;
 use super::limits::{ITEM_BYTES, TTL_MAX, TTL_MIN};
+use crate::mutants;
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Granted {
@@ -42,7 +43,9 @@ impl Leases {
 
     pub fn renew(&mut self, id: LeaseId) -> Result<Duration, Error> {
         let Granted { ttl, stamp, .. } = self.get(id)?.0;
-        self.by_stamp.remove(&stamp);
+        if !mutants::is_on("objects/expiry-outlives-a-renewal") {
+            self.by_stamp.remove(&stamp);
+        }
         self.stamp += 1;
         self.insert(Granted { id, ttl, stamp: self.stamp });
         Ok(ttl)

@@ -17,6 +17,7 @@ use super::item::{LeaseId, Revision, bytes_of};
 use super::leases::{Granted, Leases, check_ttl};
 use super::limits::{ANSWER_BYTES_MAX, ITEM_BYTES, Settings, at_most};
 use super::txn::{Committed, Txn};
+use crate::mutants;
 
 /// The leases in one piece of a snapshot.
 const LEASES_PER_PIECE: usize = 1_024;
@@ -136,7 +137,7 @@ impl Machine for Objects {
         let empty = || {
             let mut piece = Self { settings: self.settings, ..Self::default() };
             (piece.history.revision, piece.history.compacted) = (self.history.revision, self.history.compacted);
-            piece.leases.stamp = self.leases.stamp;
+            piece.leases.stamp = if mutants::is_on("objects/snapshot-forgets-the-stamp") { 0 } else { self.leases.stamp };
             piece
         };
         let (mut pieces, mut leases) = (Vec::new(), self.leases.by_stamp.iter().peekable());

@@ -19,6 +19,7 @@ mod txn;
 mod watch;
 
 pub use self::error::{Error, Part};
+pub use self::history::{Page, Want};
 pub use self::item::{Change, Event, Item, LeaseId, Revision};
 pub use self::keys::Keys;
 pub use self::limits::Settings;

@@ -5,7 +5,7 @@
 //! only when its reader has begun the one before, so a slow reader costs two pages and delays nobody.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use squall_raft::server::env::Env;
 use squall_raft::{Failure, LogIndex};
@@ -16,7 +16,7 @@ use super::error::Error;
 use super::history::{Page, Want};
 use super::item::Change;
 use super::machine::{Answer, Command, Objects};
-use super::store::{Link, other_answer};
+use crate::link::{Link, other_answer};
 
 /// The wants in one request. Their keys stay below the limit of a request.
 const WANTS_MAX: usize = 1_024;
@@ -59,19 +59,19 @@ impl Wants {
 }
 
 pub(super) struct Pump<E: Env> {
-    link: Link<E>,
+    link: Link<Objects, E>,
     wants: Mutex<Wants>,
     /// Notified when a want has come or gone.
     pub changed: Notify,
 }
 
 impl<E: Env> Pump<E> {
-    pub fn new(link: Link<E>) -> Self {
+    pub fn new(link: Link<Objects, E>) -> Self {
         Self { link, wants: Mutex::default(), changed: Notify::new() }
     }
 
     fn wants(&self) -> MutexGuard<'_, Wants> {
-        self.wants.lock().unwrap_or_else(PoisonError::into_inner)
+        crate::lock(&self.wants)
     }
 
     /// Asks for the next page that has events, or that ends a revision which the reader has begun.
@@ -92,15 +92,9 @@ impl<E: Env> Pump<E> {
 
     /// Works as long as a watch wants a page.
     async fn run(self: Arc<Self>) {
-        let ended = async {
-            match &self.link.member {
-                Some(member) => member.ended().await,
-                None => std::future::pending().await,
-            }
-        };
         tokio::select! {
             biased;
-            why = ended => {
+            why = self.link.ended() => {
                 let Wants { all, .. } = std::mem::take(&mut *self.wants());
                 all.into_values().for_each(|readers| readers.tell(&Err(why.clone().into())));
             }

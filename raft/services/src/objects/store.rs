@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use squall_raft::server::cluster::Addresses;
 use squall_raft::server::env::Env;
-use squall_raft::server::network::{Standard, Tcp};
+use squall_raft::server::network::Standard;
 use squall_raft::types::LocalTime;
-use squall_raft::{ClusterClient, Failure, Native, Raft};
+use squall_raft::{ClusterClient, Raft};
 
 use super::error::Error;
 use super::expiry::nanos;
@@ -20,6 +20,7 @@ use super::machine::{Answer, Command, LeaseInfo, Objects, Usage};
 use super::pump::Pump;
 use super::txn::{Committed, Found, Op, Outcome, Range, Txn};
 use super::watch::Watch;
+use crate::link::{Link, other_answer};
 
 /// The pause before a renewal that has failed is repeated.
 const PAUSE_NS: u64 = 20_000_000;
@@ -30,16 +31,8 @@ const PAUSE_NS: u64 = 20_000_000;
 /// may be dropped at any time.
 #[derive(Clone)]
 pub struct Store<E: Env = Standard> {
-    link: Link<E>,
+    link: Link<Objects, E>,
     pump: Arc<Pump<E>>,
-}
-
-/// The way to the cluster.
-#[derive(Clone)]
-pub(super) struct Link<E: Env> {
-    pub client: ClusterClient<E>,
-    /// The member in this process. Calls fail when it has ended.
-    pub member: Option<Raft<Objects, E>>,
 }
 
 /// A lease, and the time until which its holder can rely on it.
@@ -77,7 +70,7 @@ impl Store {
     /// # Errors
     /// The trouble at each address, if no member answers.
     pub async fn connect(addresses: impl Addresses) -> Result<Self, Error> {
-        Ok(Self::over(ClusterClient::connect(Standard::new(Native::without_disk(), Tcp::default()), addresses).await?))
+        Ok(Self::of(Link::connect(addresses).await?))
     }
 }
 
@@ -88,25 +81,23 @@ impl<E: Env> Store<E> {
     /// # Errors
     /// The reason why the member has ended.
     pub fn at(member: &Raft<Objects, E>) -> Result<Self, Error> {
-        Ok(Self::of(Link { client: member.client()?.clone(), member: Some(member.clone()) }))
+        Ok(Self::of(Link::at(member)?))
     }
 
     /// The store through a client, which may use TLS or [another way to read](ClusterClient::reading).
     #[must_use]
     pub fn over(client: ClusterClient<E>) -> Self {
-        Self::of(Link { client, member: None })
+        Self::of(Link::over(client))
     }
 
-    fn of(link: Link<E>) -> Self {
+    fn of(link: Link<Objects, E>) -> Self {
         Self { pump: Arc::new(Pump::new(link.clone())), link }
     }
 
     /// The same store with another time limit for each request. Default 10 s.
     #[must_use]
     pub fn within(&self, limit: Duration) -> Self {
-        let mut store = self.clone();
-        store.link.client = self.link.client.within(limit);
-        store
+        Self { link: self.link.within(limit), pump: Arc::clone(&self.pump) }
     }
 
     /// The client below the store, which has the operator's calls.
@@ -115,20 +106,8 @@ impl<E: Env> Store<E> {
         &self.link.client
     }
 
-    fn client(&self) -> Result<&ClusterClient<E>, Failure> {
-        self.link.member.as_ref().map(Raft::client).transpose().map(|_| &self.link.client)
-    }
-
-    async fn apply(&self, command: Command) -> Result<Answer, Error> {
-        self.client()?.apply::<Objects>(command).await?.answer
-    }
-
-    async fn read(&self, query: Command) -> Result<Answer, Error> {
-        self.client()?.read::<Objects>(query).await?
-    }
-
     async fn change(&self, command: Command) -> Result<Revision, Error> {
-        if let Answer::Done(revision) = self.apply(command).await? { Ok(revision) } else { Err(other_answer()) }
+        if let Answer::Done(revision) = self.link.apply(command).await?? { Ok(revision) } else { Err(other_answer()) }
     }
 }
 
@@ -137,7 +116,8 @@ impl<E: Env> Store<E> {
     /// Carries out a transaction. One that only reads does not pass through the log.
     pub async fn txn(&self, txn: Txn) -> Result<Committed, Error> {
         txn.check()?;
-        let answer = if txn.is_read() { self.read(Command::Txn(txn)).await } else { self.apply(Command::Txn(txn)).await };
+        let answer =
+            if txn.is_read() { self.link.read(Command::Txn(txn)).await? } else { self.link.apply(Command::Txn(txn)).await? };
         if let Answer::Txn(committed) = answer? { Ok(committed) } else { Err(other_answer()) }
     }
 
@@ -222,7 +202,7 @@ impl<E: Env> Store<E> {
 
     /// The revisions, the size and the limits of the store.
     pub async fn usage(&self) -> Result<Usage, Error> {
-        if let Answer::Usage(usage) = self.read(Command::Usage).await? { Ok(usage) } else { Err(other_answer()) }
+        if let Answer::Usage(usage) = self.link.read(Command::Usage).await?? { Ok(usage) } else { Err(other_answer()) }
     }
 
     /// Changes the limits for all members.
@@ -246,7 +226,11 @@ impl<E: Env> Store<E> {
 
     async fn lease_by(&self, command: Command) -> Result<Lease, Error> {
         let sent = self.cluster().env().now();
-        if let Answer::Granted(id, ttl) = self.apply(command).await? { Ok(Lease { id, ttl, sent }) } else { Err(other_answer()) }
+        if let Answer::Granted(id, ttl) = self.link.apply(command).await?? {
+            Ok(Lease { id, ttl, sent })
+        } else {
+            Err(other_answer())
+        }
     }
 
     /// Renews a lease of this client after each third of its time to live, as long as the future is polled. It returns before the
@@ -281,11 +265,6 @@ impl<E: Env> Store<E> {
 
     /// The time to live and the keys of a lease.
     pub async fn lease(&self, lease: LeaseId) -> Result<LeaseInfo, Error> {
-        if let Answer::Lease(info) = self.read(Command::Lease(lease)).await? { Ok(info) } else { Err(other_answer()) }
+        if let Answer::Lease(info) = self.link.read(Command::Lease(lease)).await?? { Ok(info) } else { Err(other_answer()) }
     }
-}
-
-/// No member gives such an answer.
-pub(super) fn other_answer() -> Error {
-    Failure::Answer("its answer is that of another request".to_owned()).into()
 }

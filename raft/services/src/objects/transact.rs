@@ -11,6 +11,7 @@ use super::item::{Item, LeaseId, Revision, bytes_of};
 use super::limits::{ANSWER_BYTES_MAX, at_most};
 use super::machine::Objects;
 use super::txn::{Committed, Condition, Found, Op, Outcome, Range, Relation, Target, Txn};
+use crate::mutants;
 
 impl Objects {
     pub(super) fn transact(&mut self, txn: Txn) -> Result<Committed, Error> {
@@ -89,6 +90,7 @@ impl Objects {
         };
         let mut items = self.history.range(keys, None).peekable();
         match items.peek() {
+            Some(first) if mutants::is_on("objects/condition-sees-one-key") => holds(first),
             Some(_) => items.all(holds),
             None => !matches!(target, Target::Value(_)) && holds(&Item::default()),
         }

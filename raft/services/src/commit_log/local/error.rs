@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use squall_raft::process::DiskError;
 
 /// The reason why a [`Log`](super::Log) did not do what it was asked.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum LogError {
     /// The log does not hold this offset.
@@ -91,6 +91,13 @@ impl LogError {
     }
 }
 
+/// The same as `Display`, because a `main` that returns an error prints this.
+impl fmt::Debug for LogError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
 /// A place where a file differs from what the log wrote.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
@@ -130,7 +137,7 @@ pub enum DamageKind {
 }
 
 impl Damage {
-    pub(super) fn new(file: &impl fmt::Display, position: u64, records: Range<u64>, kind: DamageKind) -> Self {
+    pub(crate) fn new(file: &impl fmt::Display, position: u64, records: Range<u64>, kind: DamageKind) -> Self {
         Self { file: file.to_string(), position, records, kind }
     }
 }

@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use squall_raft::Folder;
-use squall_raft::server::files::OpenError;
+use squall_raft::server::files::{Files, OpenError, Place, ReadOnly};
 
 use super::{Log, LogError, LogOptions};
 
@@ -25,15 +25,28 @@ impl Log {
     /// As [`Self::open`].
     pub fn open_with(path: impl AsRef<Path>, mut options: LogOptions) -> Result<Self, LogError> {
         let path = path.as_ref();
-        let Folder { files, .. } = Folder::open(path).map_err(|error| match error {
-            OpenError::Locked { path } => LogError::Locked { path },
-            error => LogError::Folder { reason: error.to_string() },
-        })?;
-        #[expect(clippy::disallowed_types, reason = "two real folders must get different numbers")]
-        options.identity.get_or_insert_with(|| std::hash::RandomState::new().hash_one(path));
-        let mut log = Self::open_on(files, options)?;
+        let mut log = Self::open_on(open_folder(path, &mut options)?, options)?;
         log.path = Some(fs::canonicalize(path).map_err(|error| failed(path, "found", &error))?);
         Ok(log)
+    }
+}
+
+/// Makes and locks a folder, and draws the identity for a new log in it.
+pub(crate) fn open_folder(path: &Path, options: &mut LogOptions) -> Result<Files, LogError> {
+    #[expect(clippy::disallowed_types, reason = "two real folders must get different numbers")]
+    options.identity.get_or_insert_with(|| std::hash::RandomState::new().hash_one(path));
+    Folder::open(path).map(|folder| folder.files).map_err(refused)
+}
+
+/// Like [`open_folder`], with a second handle that only reads.
+pub(crate) fn open_twice(path: &Path, options: &mut LogOptions) -> Result<(Files, ReadOnly), LogError> {
+    Ok((open_folder(path, options)?, Place::find(path).map_err(refused)?.read_only()))
+}
+
+fn refused(error: OpenError) -> LogError {
+    match error {
+        OpenError::Locked { path } => LogError::Locked { path },
+        error => LogError::Folder { reason: error.to_string() },
     }
 }
 

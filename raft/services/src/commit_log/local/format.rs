@@ -5,7 +5,9 @@
 use bytes::{Buf as _, BufMut as _, Bytes};
 use squall_raft::process::FileName;
 
-pub(super) const VERSION: u32 = 1;
+use super::LogError;
+
+const VERSION: u32 = 1;
 
 /// A power loss may destroy each sector that is being written. So no write touches a sector that holds a durable record.
 pub(super) const SECTOR_BYTES: u64 = 512;
@@ -153,7 +155,7 @@ fn checksum(bytes: &[u8], log: u64, offset: u64) -> u32 {
 }
 
 /// Makes a block: magic, version, the length of the block, some words, other bytes, and a checksum of all that.
-pub(super) fn seal<const N: usize>(magic: &[u8; 8], words: [u64; N], rest: &[u8]) -> Vec<u8> {
+pub(crate) fn seal<const N: usize>(magic: &[u8; 8], words: [u64; N], rest: &[u8]) -> Vec<u8> {
     let mut out = magic.to_vec();
     out.put_u32_le(VERSION);
     out.put_u32_le(u32::try_from(20 + 8 * N + rest.len()).expect("a block is far below 4 GiB"));
@@ -164,15 +166,23 @@ pub(super) fn seal<const N: usize>(magic: &[u8; 8], words: [u64; N], rest: &[u8]
 }
 
 /// The version and the content of the block with which `bytes` begin. Every version keeps this envelope.
-pub(super) fn envelope<'a>(magic: &[u8; 8], bytes: &'a [u8]) -> Option<(u32, &'a [u8])> {
+fn envelope<'a>(magic: &[u8; 8], bytes: &'a [u8]) -> Option<(u32, &'a [u8])> {
     let mut head = bytes.strip_prefix(magic)?;
     let (version, len) = (head.try_get_u32_le().ok()?, head.try_get_u32_le().ok()?);
     let (block, found) = bytes.get(..len as usize)?.split_last_chunk()?;
     (crc_fast::crc32_iscsi(block) == u32::from_le_bytes(*found)).then_some((version, block.get(16..)?))
 }
 
+/// Refuses a whole block of another version, which must not be taken for a damaged one.
+pub(crate) fn check_version(file: &FileName, magic: &[u8; 8], bytes: &[u8]) -> Result<(), LogError> {
+    match envelope(magic, bytes) {
+        Some((found, _)) if found != VERSION => Err(LogError::Version { file: file.to_string(), found, expected: VERSION }),
+        _ => Ok(()),
+    }
+}
+
 /// The inverse of [`seal`].
-pub(super) fn unseal<'a, const N: usize>(magic: &[u8; 8], bytes: &'a [u8]) -> Option<([u64; N], &'a [u8])> {
+pub(crate) fn unseal<'a, const N: usize>(magic: &[u8; 8], bytes: &'a [u8]) -> Option<([u64; N], &'a [u8])> {
     let (_, mut rest) = envelope(magic, bytes).filter(|(version, rest)| *version == VERSION && rest.len() >= 8 * N)?;
     Some((std::array::from_fn(|_| rest.get_u64_le()), rest))
 }

@@ -6,7 +6,7 @@ use squall_raft::server::files::Disk;
 
 use super::LogError;
 
-pub(super) struct Io<D>(pub D);
+pub(crate) struct Io<D>(pub D);
 
 impl<D: Disk> Io<D> {
     fn run(&mut self, op: &DiskOp, file: &str, doing: &'static str) -> Result<DiskReply, LogError> {

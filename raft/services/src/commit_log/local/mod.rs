@@ -38,8 +38,11 @@ pub use format::Record;
 pub use options::LogOptions;
 pub use read::Reader;
 
+pub(super) use folder::{open_folder, open_twice};
+pub(super) use format::{Tag, check_version, seal, unseal};
+pub(super) use io::Io;
+
 use format::{Point, Segment};
-use io::Io;
 use state::{State, StateFiles};
 
 /// Records with consecutive offsets, in the files of one folder. Every method blocks until the disk has answered.
@@ -154,6 +157,24 @@ impl<D: Disk> Log<D> {
     pub(crate) fn set_note(&mut self, note: Bytes) -> Result<(), LogError> {
         self.sync()?;
         self.commit(State { note, noted: self.next(), ..self.state.clone() })
+    }
+
+    /// The tag of a record. One that no replicator has appended is known by its place, which no other record ever has.
+    pub(crate) fn tag_of(&self, record: &Record) -> Tag {
+        record.tag.unwrap_or_else(|| (self.state.log ^ self.segment_of(record.offset).number.reverse_bits(), record.offset))
+    }
+
+    /// The present records through another handle on the same files. The view writes nothing, and appends do not disturb it.
+    pub(crate) fn view_on<R: Disk>(&self, disk: R) -> Log<R> {
+        let failure = Some(LogError::Folder { reason: "a view of a log is never written".to_owned() });
+        let mut view = Log::of(Io(disk), self.options.clone(), self.files.clone(), self.state.clone());
+        (view.points, view.failure) = (self.points.clone(), failure);
+        view
+    }
+
+    fn of(io: Io<D>, options: LogOptions, files: StateFiles, state: State) -> Self {
+        let (stated, points, indexes) = (state.end().offset, Vec::new(), VecDeque::new());
+        Self { io, options, state, files, stated, unsynced: None, points, indexes, cursor: None, failure: None, path: None }
     }
 
     /// The segment that takes appends.

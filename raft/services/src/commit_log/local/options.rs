@@ -3,10 +3,10 @@
 /// The settings of a [`Log`](super::Log). They may differ from one start to the next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogOptions {
-    pub(super) segment_bytes: u64,
+    pub(crate) segment_bytes: u64,
     pub(super) record_bytes_max: u64,
     pub(super) identity: Option<u64>,
-    pub(super) accepts_damage: bool,
+    pub(crate) accepts_damage: bool,
 }
 
 impl Default for LogOptions {

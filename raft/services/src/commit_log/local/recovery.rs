@@ -1,6 +1,6 @@
 //! The start of a log. It reads the state, the folder's list and the newest segment. It changes nothing before it has judged them.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 
 use squall_raft::process::FileName;
 use squall_raft::server::files::Disk;
@@ -22,9 +22,7 @@ impl<D: Disk> Log<D> {
         let mut io = Io(disk);
         let (files, state) = read_or_create(&mut io, &options)?;
         let listing: Listing = io.list()?.into_iter().collect();
-        let (stated, points, indexes) = (state.end().offset, Vec::new(), VecDeque::new());
-        let mut log =
-            Self { io, options, state, files, stated, unsynced: None, points, indexes, cursor: None, failure: None, path: None };
+        let mut log = Self::of(io, options, files, state);
         let leftovers = log.leftovers(&listing)?;
         let newest = log.open_segment().map(|segment| log.scan_newest(segment, &listing)).transpose()?;
         log.check_lengths(&listing)?;
@@ -172,6 +170,8 @@ impl LogOptions {
 }
 
 fn read_or_create<D: Disk>(io: &mut Io<D>, options: &LogOptions) -> Result<(StateFiles, State), LogError> {
+    // A killed process may have left changes of names that are not durable. Later ones must not overtake them.
+    io.sync_folder()?;
     match StateFiles::read(io)? {
         Some((mut files, state)) if state.is_removed => {
             files.reserve(io, &state)?;

@@ -91,6 +91,12 @@ impl<D: Disk> Log<D> {
         path.map_or(Ok(()), |path| super::folder::remove(&path))
     }
 
+    /// The sum of the lengths of the records from an offset on.
+    pub(crate) fn bytes_from(&mut self, offset: u64) -> Result<u64, LogError> {
+        self.check_bound(offset)?;
+        Ok(self.state.end().payload - self.point(offset)?.payload)
+    }
+
     /// The place before a record, or the end of the log. The start of a segment needs no read, so damaged ones can be removed.
     fn point(&mut self, offset: u64) -> Result<Point, LogError> {
         if offset == self.next() {

@@ -7,7 +7,7 @@ use bytes::{Buf as _, BufMut as _, Bytes};
 use squall_raft::process::FileName;
 use squall_raft::server::files::Disk;
 
-use super::format::{self, Point, SECTOR_BYTES, Segment, VERSION};
+use super::format::{self, Point, SECTOR_BYTES, Segment};
 use super::io::Io;
 use super::{Damage, DamageKind, LogError};
 
@@ -68,7 +68,7 @@ impl State {
 }
 
 /// The two files.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct StateFiles {
     /// In the order of writing. While the first is written, the second is known to be durable.
     files: [FileName; 2],
@@ -84,9 +84,7 @@ impl StateFiles {
         let mut found = Vec::new();
         for file in NAMES.map(FileName::from) {
             let bytes = io.read(&file, 0, u32::MAX.into())?;
-            if let Some((version, _)) = bytes.as_ref().and_then(|it| format::envelope(MAGIC, it)).filter(|it| it.0 != VERSION) {
-                return Err(LogError::Version { file: file.to_string(), found: version, expected: VERSION });
-            }
+            format::check_version(&file, MAGIC, bytes.as_deref().unwrap_or_default())?;
             found.push((file, bytes.as_ref().map(|bytes| bytes.len() as u64), bytes.and_then(|bytes| State::decode(&bytes))));
         }
         // The file that was written last may be in the page cache only, so it is written first again. So is a torn one.

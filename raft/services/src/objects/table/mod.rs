@@ -25,9 +25,10 @@ pub use self::commit::Commit;
 use super::error::Error;
 use super::item::{Change, Event, Item, Revision};
 use super::keys::Keys;
-use super::store::{Store, other_answer};
+use super::store::Store;
 use super::txn::{Op, Outcome, Range, Txn};
 use super::watch::Watch;
+use crate::link::other_answer;
 
 /// The keys that one request reads. Even the longest ones fit into a transaction.
 const READS_MAX: usize = 200;

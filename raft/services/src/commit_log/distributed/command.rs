@@ -1,0 +1,79 @@
+//! The commands and answers of the distributed log, and their limits.
+//!
+//! Commands, answers and the parts of snapshots are a stamp and a value in CBOR. They stay on disks, so a change needs a new stamp.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::Error;
+use crate::commit_log::{decode, encode};
+
+/// The longest record of a distributed log.
+pub const RECORD_BYTES_MAX: u64 = 1_000_000;
+
+/// The longest batch of a distributed log. Each record counts with 8 bytes more than it has.
+pub const BATCH_BYTES_MAX: u64 = 1_040_000;
+
+/// The length of a record takes at most so many bytes in CBOR.
+const LENGTH_BYTES: u64 = 8;
+
+const STAMP: &[u8] = b"LOG1";
+
+/// A command or query of [`CommitLog`](super::CommitLog). Each is a method of [`DistributedLog`](super::DistributedLog).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub enum Command {
+    Append(Vec<Bytes>),
+    Truncate(u64),
+    Retain(Option<u64>),
+    Read { from: u64, records_max: usize },
+    Usage,
+}
+
+/// The answer to a [`Command`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+#[doc(hidden)]
+pub enum Answer {
+    Appended(Range<u64>),
+    /// Some records, and the offsets of all.
+    Records(Vec<Bytes>, Range<u64>),
+    Usage(Usage),
+}
+
+/// The figures of a distributed log.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Usage {
+    /// The offsets of all records. The next record gets the end of this range.
+    pub offsets: Range<u64>,
+    /// The sum of their lengths.
+    pub bytes: u64,
+    /// The limit of [`DistributedLog::retain`](super::DistributedLog::retain).
+    pub retained_bytes: Option<u64>,
+}
+
+/// Checks the limits, and returns the sum of the records' lengths. The client calls it, and each member again.
+pub(super) fn check_batch(records: &[impl AsRef<[u8]>]) -> Result<u64, Error> {
+    let lengths = records.iter().map(|record| record.as_ref().len() as u64);
+    if let Some(bytes) = lengths.clone().find(|bytes| *bytes > RECORD_BYTES_MAX) {
+        return Err(Error::TooLarge { bytes, limit: RECORD_BYTES_MAX });
+    }
+    let payload = lengths.sum::<u64>();
+    let bytes = payload + records.len() as u64 * LENGTH_BYTES;
+    if bytes > BATCH_BYTES_MAX { Err(Error::BatchTooLarge { bytes, limit: BATCH_BYTES_MAX }) } else { Ok(payload) }
+}
+
+pub(super) fn stamped(value: &impl Serialize) -> Bytes {
+    encode(value, STAMP.to_vec()).into()
+}
+
+/// The inverse of [`stamped`]. `what` names the value in the error.
+pub(super) fn unstamped<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T, String> {
+    let other = || format!("found {what} of another state machine or of a later release, expected one of this commit log");
+    bytes.strip_prefix(STAMP).and_then(decode).ok_or_else(other)
+}

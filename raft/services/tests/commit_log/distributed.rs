@@ -1,0 +1,149 @@
+//! The distributed log on real handles and folders, with a network in memory.
+
+use std::ops::Range;
+use std::path::PathBuf;
+
+use squall_raft::server::handle::Builder;
+use squall_raft::server::network::{MemNetwork, Standard};
+use squall_raft::{ClusterClient, Failure, Native, Raft};
+use squall_services::commit_log::{BATCH_BYTES_MAX, CommitLog, DistributedLog, Error, RECORD_BYTES_MAX};
+
+use crate::{LONG, files, flip, folder, record, soon, until};
+
+struct Cluster {
+    folder: PathBuf,
+    network: MemNetwork,
+    list: Vec<String>,
+    members: Vec<Raft<CommitLog>>,
+}
+
+impl Cluster {
+    /// A cluster, and a client outside of it.
+    async fn of(name: &str, count: usize) -> (Self, DistributedLog) {
+        let list = Vec::from_iter((0..count).map(|at| format!("n{at}:1")));
+        let mut cluster = Self { folder: folder(name), network: MemNetwork::new(), list, members: Vec::new() };
+        for start in Vec::from_iter((0..count).map(|at| tokio::spawn(cluster.builder(at).start()))) {
+            cluster.members.push(start.await.unwrap().unwrap().within(LONG));
+        }
+        let env = Standard::new(Native::without_disk(), cluster.network.at("client:1"));
+        let log = DistributedLog::over(ClusterClient::connect(env, &cluster.list).await.unwrap()).within(LONG);
+        (cluster, log)
+    }
+
+    fn builder(&self, at: usize) -> Builder<CommitLog> {
+        let (builder, address) = (CommitLog::builder(self.folder.join(at.to_string())).unwrap(), format!("n{at}:1"));
+        let builder = builder.network(self.network.at(&address)).listen(address).join(&self.list).join_within(LONG);
+        builder.snapshot_every(50).tune(|config| (config.snapshots.trailing_entries, config.log.segment_bytes) = (0, 1 << 20))
+    }
+
+    /// Starts a member again, and waits until it has caught up.
+    async fn start(&mut self, at: usize) {
+        self.members[at] = self.builder(at).start().await.unwrap().within(LONG);
+        self.members[at].barrier().await.unwrap();
+    }
+
+    fn segments(&self, at: usize) -> Vec<PathBuf> {
+        files(&self.folder.join(format!("{at}/records/log")), ".segment")
+    }
+}
+
+async fn append(log: &DistributedLog, offsets: Range<u64>) {
+    for offset in offsets {
+        assert_eq!(log.append(record(offset)).await, Ok(offset));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_consumer_misses_nothing_while_each_member_restarts_and_gets_a_snapshot() {
+    let (mut cluster, log) = Cluster::of("consumer", 3).await;
+    let mut consumer = log.follow(0);
+    let consumed = tokio::spawn(async move {
+        for offset in 0..360 {
+            let next = consumer.next().await.unwrap();
+            assert_eq!((next.offset, next.payload), (offset, record(offset).into()));
+        }
+    });
+    for (at, first) in [0, 120, 240].into_iter().enumerate() {
+        cluster.members[at].shutdown().await.unwrap();
+        append(&log, first..first + 120).await;
+        cluster.start(at).await;
+    }
+    soon(consumed).await.unwrap();
+    cluster.network.disconnect_all();
+    assert_eq!(DistributedLog::at(&cluster.members[2]).unwrap().read_relaxed(359).await.unwrap(), record(359));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_snapshot_copies_no_records_and_old_ones_go_on_request_or_by_size() {
+    let (mut cluster, log) = Cluster::of("retention", 1).await;
+    for _ in 0..20 {
+        log.append(vec![7; 1_000_000]).await.unwrap();
+    }
+    append(&log, 20..110).await;
+    assert_eq!((cluster.members[0].status().snapshot.index.0, cluster.segments(0).len()), (0, 2));
+    assert_eq!(log.truncate(20).await.unwrap().bytes, 9_000);
+    until(async || cluster.segments(0).len() == 1).await;
+
+    assert_eq!(log.retain(Some(1_000)).await.unwrap().offsets, 100..110);
+    cluster.members[0].shutdown().await.unwrap();
+    cluster.start(0).await;
+    append(&log, 110..115).await;
+    assert_eq!(log.follow(100).next().await, Err(Error::OutOfRange { offset: 100, range: 105..115 }));
+    assert_eq!(log.read_batch(105, 99).await.unwrap().len(), 10);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_bad_request_has_its_error_and_changes_nothing() {
+    let (cluster, log) = Cluster::of("mistakes", 1).await;
+    assert_eq!(log.append(vec![0; 1_000_001]).await, Err(Error::TooLarge { bytes: 1_000_001, limit: RECORD_BYTES_MAX }));
+    let (most, more) = (vec![0; 519_992], vec![0; 519_993]);
+    assert_eq!(log.append_batch(&[&most, &more]).await, Err(Error::BatchTooLarge { bytes: 1_040_001, limit: BATCH_BYTES_MAX }));
+    assert_eq!(log.append_batch(&[&most, &most]).await, Ok(0..2));
+    let beyond = |offset| Some(Error::OutOfRange { offset, range: 0..2 });
+    assert_eq!((log.read(2).await.err(), log.read_relaxed(u64::MAX).await.err()), (beyond(2), beyond(u64::MAX)));
+    assert_eq!((log.truncate(3).await.err(), log.follow(3).next().await.err()), (beyond(3), beyond(3)));
+    assert!(matches!(log.cluster().command("no command").await, Err(Failure::Refused(_))));
+    assert!(CommitLog::builder(cluster.folder.join("0")).err().unwrap().to_string().contains("in use"));
+
+    let mut consumer = DistributedLog::at(&cluster.members[0]).unwrap().follow(2);
+    let (next, stopped) = tokio::join!(soon(consumer.next()), cluster.members[0].shutdown());
+    assert_eq!((next, stopped), (Err(Failure::Stopped.into()), Ok(())));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_learner_joins_and_the_leader_leaves() {
+    let (cluster, log) = Cluster::of("servers", 3).await;
+    append(&log, 0..120).await;
+    let learner = cluster.builder(3).learner().start().await.unwrap().within(LONG);
+    assert_eq!(learner.read(CommitLog::usage).await.unwrap().offsets, 0..120);
+    let leader = log.servers().await.unwrap().into_iter().find(|server| server.is_leader).unwrap();
+    assert_eq!(log.leave(leader.address.as_str()).await, Ok(leader.id));
+    append(&log, 120..121).await;
+    let servers = log.servers().await.unwrap();
+    assert_eq!(servers.len(), 3);
+    assert!(servers.iter().all(|server| server.id != leader.id && server.is_voter == (server.address != "n3:1")));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn another_member_reads_a_damaged_record_and_the_remedy_works() {
+    let (mut cluster, log) = Cluster::of("damage", 3).await;
+    append(&log, 0..120).await;
+    for member in &cluster.members {
+        member.barrier().await.unwrap();
+    }
+    until(async || (0..3).all(|at| cluster.segments(at).len() == 1)).await;
+    flip(&cluster.segments(0)[0], &record(7));
+    assert_eq!(DistributedLog::at(&cluster.members[0]).unwrap().read_relaxed(7).await.unwrap(), record(7));
+
+    cluster.members[0].shutdown().await.unwrap();
+    let refused = CommitLog::builder(cluster.folder.join("0")).err().unwrap().to_string();
+    assert!(refused.contains("wrong checksum") && refused.contains("remove this member's folder `records`"), "{refused}");
+    std::fs::remove_dir_all(cluster.folder.join("0/records")).unwrap();
+    soon(cluster.start(0)).await;
+    (1..3).for_each(|at| flip(&cluster.segments(at)[0], &record(7)));
+    assert_eq!(log.follow(7).next().await.unwrap().payload, record(7));
+
+    flip(cluster.segments(0).last().unwrap(), &record(7));
+    assert!(matches!(log.read(7).await, Err(Error::Unreadable(why)) if why.contains(".segment")));
+    append(&log, 120..121).await;
+}
