@@ -26,6 +26,7 @@ jobs:
             target/ci/failures/
             target/upgrade/clusters/*/*.log
             seeds/
+            raft/services/seeds/
           if-no-files-found: ignore
   # A small sample of small bugs, as a job of its own, because it compiles the engine once more.
   mutants:

@@ -1,8 +1,10 @@
-//! Holds the handle and the object store against etcd. `ci/peers/README.md` has the methods and the figures.
+//! Holds the handle and the object store against etcd, and the commit log against a plain file.
+//! `ci/peers/README.md` has the methods and the figures.
 
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "it measures real time")]
 
 mod etcd;
+mod log;
 mod messages;
 #[cfg(test)]
 mod same;
@@ -12,6 +14,8 @@ mod squall;
 
 use std::process::Child;
 
+use squall_raft::Raft;
+use squall_services::commit_log::CommitLog;
 use squall_services::objects::Objects;
 
 type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
@@ -38,15 +42,22 @@ async fn main() -> Result<()> {
     let arguments = Vec::from_iter(std::env::args().skip(1));
     let arguments = Vec::from_iter(arguments.iter().map(String::as_str));
     match arguments[..] {
-        ["map", folder, address, list] => return squall::serve::<squall::Map>(folder.as_ref(), address, list).await,
-        ["objects", folder, address, list] => return squall::serve::<Objects>(folder.as_ref(), address, list).await,
+        ["map", folder, address, list] => {
+            return squall::serve(Raft::<squall::Map>::builder(folder), folder, address, list).await;
+        }
+        ["objects", folder, address, list] => {
+            return squall::serve(Raft::<Objects>::builder(folder), folder, address, list).await;
+        }
+        ["commit-log", folder, address, list] => return squall::serve(CommitLog::builder(folder)?, folder, address, list).await,
         _ => drop(std::fs::remove_dir_all(&place)),
     }
     let measured = match arguments[..] {
         [] => speed::of_the_handle(&place).await,
         ["store"] => speed::of_the_store(&place).await,
-        ["size"] => size::measure(&place).await,
-        _ => return Err("expected no argument, `store` or `size`".into()),
+        ["store-size"] => size::measure(&place).await,
+        ["log"] => log::beside_a_file(&place),
+        ["log-size"] => log::by_size(&place).await,
+        _ => return Err("expected no argument, `store`, `store-size`, `log` or `log-size`".into()),
     };
     std::fs::remove_dir_all(&place)?;
     measured

@@ -1,6 +1,6 @@
 //! The messages of etcd's interface, as far as they are used here. None of their numbers is negative.
 
-#![cfg_attr(not(test), expect(dead_code, reason = "only the test sends transactions and leases"))]
+#![cfg_attr(not(test), allow(dead_code, reason = "only the test sends transactions and leases"))]
 
 use bytes::Bytes;
 

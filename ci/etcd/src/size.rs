@@ -4,10 +4,13 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use squall_raft::Native;
+use squall_raft::server::network::{Standard, Tcp};
 use squall_services::objects::{Op, Store, Txn};
 use tokio::task::JoinSet;
 
 use crate::speed::VALUE;
+use crate::squall::Client;
 use crate::{Processes, Result, free_addresses};
 
 const KEYS_PER_TXN: u64 = 1_000;
@@ -21,7 +24,8 @@ pub async fn measure(place: &Path) -> Result<()> {
     println!("| keys | puts per second | gets per second | start | memory after it |\n| --- | --- | --- | --- | --- |");
     for keys in [10_000, 100_000, 1_000_000] {
         let (folder, address) = (place.join(keys.to_string()), free_addresses(1)?.swap_remove(0));
-        let (member, store) = start(&folder, &address).await?;
+        let (member, client) = start("objects", &folder, &address).await?;
+        let store = Store::over(client);
         for first in (0..keys).step_by(KEYS_PER_TXN.try_into()?) {
             store
                 .txn((first..first + KEYS_PER_TXN).map(|number| Op::put(key(number), VALUE)).fold(Txn::new(), Txn::then))
@@ -32,12 +36,10 @@ pub async fn measure(place: &Path) -> Result<()> {
         drop((member, store));
 
         let began = Instant::now();
-        let (member, store) = start(&folder, &address).await?;
+        let (member, client) = start("objects", &folder, &address).await?;
+        let store = Store::over(client);
         assert_eq!(store.usage().await?.keys, keys);
-        let (start_ms, status) =
-            (began.elapsed().as_millis(), std::fs::read_to_string(format!("/proc/{}/status", member.0[0].id()))?);
-        let kib = status.split_once("VmRSS:").and_then(|(_, rest)| rest.split_whitespace().next()).unwrap_or_default();
-        println!("| {keys} | {puts} | {gets} | {start_ms} ms | {} MiB |", kib.parse::<u64>()? >> 10);
+        println!("| {keys} | {puts} | {gets} | {} ms | {} MiB |", began.elapsed().as_millis(), memory_mib(&member)?);
     }
     Ok(())
 }
@@ -46,12 +48,18 @@ fn key(number: u64) -> String {
     format!("keys/{number:011}")
 }
 
-async fn start(folder: &Path, address: &str) -> Result<(Processes, Store)> {
-    let member = Processes(vec![Command::new(std::env::current_exe()?).arg("objects").arg(folder).args([address, ""]).spawn()?]);
+pub fn memory_mib(member: &Processes) -> Result<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", member.0[0].id()))?;
+    let kib = status.split_once("VmRSS:").and_then(|(_, rest)| rest.split_whitespace().next()).unwrap_or_default();
+    Ok(kib.parse::<u64>()? >> 10)
+}
+
+pub async fn start(machine: &str, folder: &Path, address: &str) -> Result<(Processes, Client)> {
+    let member = Processes(vec![Command::new(std::env::current_exe()?).arg(machine).arg(folder).args([address, ""]).spawn()?]);
     for _ in 0..6_000 {
         tokio::time::sleep(Duration::from_millis(10)).await;
-        if let Ok(store) = Store::connect(address).await {
-            return Ok((member, store.within(Duration::from_secs(60))));
+        if let Ok(client) = Client::connect(Standard::new(Native::without_disk(), Tcp::default()), address).await {
+            return Ok((member, client.within(Duration::from_secs(60))));
         }
     }
     Err("found no member within a minute".into())

@@ -22,7 +22,7 @@ const WATCHERS: u64 = 1_000;
 const WATCHING_CLIENTS: u64 = 4;
 
 /// The systems take turns so often, because a shared machine changes its speed. The median counts.
-const ROUNDS: usize = 5;
+pub const ROUNDS: usize = 5;
 const SPAN: Duration = Duration::from_secs(2);
 
 #[derive(Clone)]
@@ -133,6 +133,10 @@ async fn measure(client: &Client, work: Work, callers: u64) -> Result<(u128, u12
     Ok((per_second, latencies[latencies.len() * 99 / 100]))
 }
 
+pub fn median(mut turns: Vec<u128>) -> u128 {
+    *turns.select_nth_unstable(ROUNDS / 2).1
+}
+
 /// Prints a table. The first system is etcd.
 async fn compare(systems: &[(&str, Client)], rows: &[(Work, u64)]) -> Result<()> {
     println!("| work | callers | system | per second | of etcd's | 99th percentile |\n| --- | --- | --- | --- | --- | --- |");
@@ -143,7 +147,6 @@ async fn compare(systems: &[(&str, Client)], rows: &[(Work, u64)]) -> Result<()>
                 figures.extend([measure(client, work, callers).await?]);
             }
         }
-        let median = |mut all: Vec<u128>| *all.select_nth_unstable(ROUNDS / 2).1;
         let figures = Vec::from_iter(figures.into_iter().map(|(rates, latencies)| (median(rates), median(latencies))));
         for ((name, _), (rate, latency_us)) in systems.iter().zip(&figures) {
             println!("| {work:?} | {callers} | {name} | {rate} | {} % | {latency_us} µs |", rate * 100 / figures[0].0);

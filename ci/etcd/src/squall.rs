@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType};
 use serde::{Deserialize, Serialize};
+use squall_raft::server::handle::{Builder, Replicated};
 use squall_raft::server::network::{Standard, Tcp, Tls};
-use squall_raft::{Applying, ClusterClient, Machine, Native, Raft};
+use squall_raft::{Applying, ClusterClient, Machine, Native};
 
 use crate::{Processes, Result, free_addresses};
 
@@ -33,9 +34,9 @@ fn tls(place: &Path) -> Result<Option<Tls>> {
     Ok(place.join("authority.pem").exists().then(read).transpose()?)
 }
 
-pub async fn serve<M: Machine>(folder: &Path, address: &str, list: &str) -> Result<()> {
-    let mut builder = Raft::<M>::builder(folder).listen(address).join(list);
-    if let Some(tls) = tls(&folder.with_file_name(""))? {
+pub async fn serve<M: Replicated>(builder: Builder<M>, folder: &str, address: &str, list: &str) -> Result<()> {
+    let mut builder = builder.listen(address).join(list);
+    if let Some(tls) = tls(&Path::new(folder).with_file_name(""))? {
         builder = builder.tls(tls);
     }
     Err(builder.start().await?.ended().await.into())
