@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use squall_raft::server::handle::Builder;
 use squall_raft::server::network::{MemNetwork, Standard};
 use squall_raft::{ClusterClient, Failure, Native, Raft};
-use squall_services::commit_log::{BATCH_BYTES_MAX, CommitLog, DistributedLog, Error, RECORD_BYTES_MAX};
+use squall_services::commit_log::{BATCH_BYTES_MAX, CommitLog, DistributedLog, Error, Log, LogError, RECORD_BYTES_MAX};
 
 use crate::{LONG, files, flip, folder, record, soon, until};
 
@@ -108,6 +108,9 @@ async fn each_bad_request_has_its_error_and_changes_nothing() {
     let mut consumer = DistributedLog::at(&cluster.members[0]).unwrap().follow(2);
     let (next, stopped) = tokio::join!(soon(consumer.next()), cluster.members[0].shutdown());
     assert_eq!((next, stopped), (Err(Failure::Stopped.into()), Ok(())));
+    for folder in ["0", "0/records"] {
+        assert!(matches!(Log::open(cluster.folder.join(folder)), Err(LogError::NotALog { .. })), "{folder}");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

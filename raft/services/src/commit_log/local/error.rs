@@ -48,7 +48,7 @@ pub enum LogError {
         expected: u32,
     },
     /// The folder belongs to a Raft node.
-    #[error("{file}: found a file of a Raft node, expected an empty folder or a commit log")]
+    #[error("{file}: found a file of a Raft node, expected an empty folder or a local log")]
     NotALog {
         /// The file's name.
         file: String,

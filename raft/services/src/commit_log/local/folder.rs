@@ -33,6 +33,9 @@ impl Log {
 
 /// Makes and locks a folder, and draws the identity for a new log in it.
 pub(crate) fn open_folder(path: &Path, options: &mut LogOptions) -> Result<Files, LogError> {
+    if path.as_os_str().is_empty() {
+        return Err(LogError::Folder { reason: "found an empty path, expected the folder of a log".to_owned() });
+    }
     #[expect(clippy::disallowed_types, reason = "two real folders must get different numbers")]
     options.identity.get_or_insert_with(|| std::hash::RandomState::new().hash_one(path));
     Folder::open(path).map(|folder| folder.files).map_err(refused)

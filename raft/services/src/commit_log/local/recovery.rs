@@ -185,7 +185,8 @@ fn read_or_create<D: Disk>(io: &mut Io<D>, options: &LogOptions) -> Result<(Stat
         if format::number_of(&file).is_some() {
             return Err(StateFiles::missing().into());
         }
-        if file.0.starts_with("wal-") {
+        // Raft's own log, or the records of a member of a distributed log.
+        if file.0.starts_with("wal-") || &*file.0 == "current" {
             return Err(LogError::NotALog { file: file.to_string() });
         }
     }
