@@ -158,10 +158,15 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     }
 
     /// Returns whether a disk fault may hit a node beside its slips, and notes it. A node that can read neither of its identity
-    /// files has only its settings, so nobody could notice that these were edited.
+    /// files has only its settings, so nobody could notice that these were edited. It would also take a clone for the member.
     pub(crate) fn admit_beside_slips(&mut self, node: NodeId, fault: &DiskFault) -> bool {
         let hides_files = matches!(fault, DiskFault::Misdirect { .. } | DiskFault::Rot { .. })
             || matches!(fault, DiskFault::Errors { on, .. } if on.read);
+        let Slips { nodes, impostors, .. } = &self.state.slips;
+        let is_refused_clone = |other: &u64| *other != node.0 && nodes.get(other).is_some_and(|slips| slips.original.is_some());
+        if hides_files && impostors.iter().any(is_refused_clone) {
+            return false;
+        }
         let slips = self.state.slips.of(node);
         slips.may_forget |= hides_files && !slips.is_edited;
         !(hides_files && slips.is_edited)
@@ -292,7 +297,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             return Some(false);
         }
         let original = self.folder(node)?;
-        let is_allowed = backup.map(|backup| self.impose(node, backup, is_free));
+        // A node that has forgotten the member accepts the clone, and then refuses the original for ever.
+        let may_mislead = !is_free && self.state.slips.nodes.iter().any(|(other, slips)| *other != node.0 && slips.may_forget);
+        let is_allowed = backup.map(|backup| !may_mislead && self.impose(node, backup, is_free));
         self.state.slips.of(node).original = (is_allowed != Some(false)).then_some((fault, original));
         is_allowed
     }
