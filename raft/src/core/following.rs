@@ -18,12 +18,14 @@ impl Core {
         match &mut self.role {
             Role::Follower(follower) if follower.leader.is_none_or(|known| known == leader) => {
                 (follower.leader, follower.heard_at) = (Some(leader), now);
+                self.is_unfed = false;
                 let election_at = self.draw_election_deadline(now);
                 self.postpone_election(election_at);
                 true
             }
             Role::PreCandidate(_) | Role::Candidate(_) => {
                 self.become_follower(now, Some(leader), out);
+                self.is_unfed = false;
                 true
             }
             // Two leaders in one term: the sender breaks the protocol.
@@ -46,6 +48,7 @@ impl Core {
         if !self.follow(now, asked.from.node, out) {
             return;
         }
+        self.is_unfed = asked.session == 0;
         let (prev, entries) = self.behind_head(prev, entries);
         if !self.log.holds(prev) {
             if self.is_told(asked.session, prev.index) {

@@ -85,6 +85,10 @@ pub struct Core {
     grants_from: LocalTime,
     /// The leader of an earlier term, and the time at which it was last heard. It may rely on this node for a while.
     heard_before: Option<(NodeId, LocalTime)>,
+    /// True if the leader's last message was an append outside of any replication session. Only a removed node gets those.
+    is_unfed: bool,
+    /// The election deadline that followed the last answer of a voter with a later term.
+    outrun_until: LocalTime,
     random: Random,
     hard: HardState,
     hard_changed: bool,
@@ -133,6 +137,8 @@ impl Core {
             losses: Losses::default(),
             grants_from,
             heard_before: None,
+            is_unfed: false,
+            outrun_until: LocalTime(0),
             random,
             hard: restored.hard_state,
             hard_changed: false,
@@ -311,6 +317,9 @@ impl Core {
                 self.note_successor(from, out);
             }
             self.adopt_term(now, envelope.term, out);
+            if let (Body::Vote { .. }, Role::Follower(follower)) = (&body, &self.role) {
+                self.outrun_until = follower.election_at;
+            }
         }
         if envelope.term < self.hard.term {
             self.on_stale_term(envelope, &body, out);

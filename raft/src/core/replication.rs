@@ -88,10 +88,12 @@ impl Core {
             return false;
         };
         let fits = command.len() as u64 <= self.config.limits.command_bytes_max;
-        if self.config.forward_proposals && fits {
+        // A node answers a forwarded command when it applies it. A removed node never does, even if it has missed its removal.
+        let forwards = self.config.forward_proposals && fits && !self.is_unfed;
+        if forwards {
             self.send(*leader, 0, 0, Body::Forward { command: command.clone() }, IoId::NOTHING, out);
         }
-        self.config.forward_proposals && fits
+        forwards
     }
 
     /// Handles a command that a follower forwarded. The leader never rejects it, because a duplicate may already be in the log.

@@ -36,7 +36,7 @@ impl Core {
     pub(super) fn ignores(&self, now: LocalTime, asked: &Envelope, body: &Body, claim: Claim<'_>) -> Option<Refusal> {
         match claim {
             _ if asked.term < self.hard.term => None,
-            Claim::MayVote => self.is_bound(now, asked.from.node).or_else(|| self.is_hopeless_stranger(asked, body)),
+            Claim::MayVote => self.is_bound(now, asked.from.node).or_else(|| self.is_hopeless_stranger(now, asked, body)),
             _ if asked.term > self.hard.term && matches!(body, Body::RequestEntries { .. }) => {
                 self.is_bound(now, asked.from.node)
             }
@@ -49,10 +49,13 @@ impl Core {
 
     /// Refuses a candidate that is no member, and whose log is too old for this node's vote. Without pre-votes, a removed node could
     /// otherwise raise the term faster than the members elect a leader.
-    fn is_hopeless_stranger(&self, asked: &Envelope, body: &Body) -> Option<Refusal> {
+    ///
+    /// Members with shorter logs do take that candidate's terms. So a node whose last campaign was stale takes them too, until its
+    /// next campaign. Otherwise that one would be stale again.
+    fn is_hopeless_stranger(&self, now: LocalTime, asked: &Envelope, body: &Body) -> Option<Refusal> {
         let is_behind = matches!(body, Body::RequestVote { last } if *last < self.log.last());
         let is_stranger = !self.config.elections.pre_vote && !self.membership().contains(asked.from.node);
-        (is_behind && is_stranger && asked.term > self.hard.term).then_some(Refusal::UnknownSender)
+        (is_behind && is_stranger && asked.term > self.hard.term && now >= self.outrun_until).then_some(Refusal::UnknownSender)
     }
 
     /// Returns whether this node leads, and the other one is no member any more.
