@@ -128,7 +128,7 @@ impl<M: Machine> Raft<M> {
 }
 
 impl<M: Replicated> Raft<M> {
-    /// Like [`Raft::builder`], for a state machine of bytes that has applied nothing. `M` is [`Raw`](super::Raw), or a type of one's own
+    /// Like [`Raft::builder`], for a state machine of bytes that has applied nothing. `M` is [`Raw`], or a type of one's own
     /// that gives it [types](Replicated). A folder and a cluster keep its `name`, and refuse another one.
     pub fn builder_with(folder: impl Into<PathBuf>, name: &str, machine: M::Inner) -> Builder<M> {
         Builder::new(folder.into(), name.to_owned(), machine)
