@@ -67,8 +67,8 @@ jobs:
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@v4
-      - run: cargo run --release -- run --seeds 2000 --json --out nightly-failures
-      - run: cargo run --release -- run --arena madsim --seeds 500 --json --out nightly-failures
+      - run: cargo run --release -- run --seeds 2000 --json --out nightly-failures --report nightly-failures
+      - run: cargo run --release -- run --arena madsim --seeds 500 --json --out nightly-failures --report nightly-failures
       - uses: actions/upload-artifact@v4
         if: failure()
         with:

@@ -26,7 +26,7 @@ jobs:
           --shard ${{ matrix.shard }}/${{ strategy.job-total }}
           --time-limit 60m
           --state hunt/${{ matrix.shard }}.ron
-          --out hunt/failures
+          --out hunt/failures --report hunt/failures
       - uses: actions/upload-artifact@v4
         if: always()
         with:

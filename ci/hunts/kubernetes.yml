@@ -28,7 +28,7 @@ spec:
             - |
               shard=$((JOB_COMPLETION_INDEX + 1))
               squall hunt --seed "$SEED" --shard "$shard/$SHARDS" --time-limit 60m --jobs 2 \
-                --state "/hunt/$SEED/$shard.ron" --out "/hunt/$SEED/failures"
+                --state "/hunt/$SEED/$shard.ron" --out "/hunt/$SEED/failures" --report "/hunt/$SEED/failures"
               code=$?
               # These codes are verdicts. A pod that has found a failure has done its work, and must not start again.
               # After a panic (70) the state file has it, and the merge reports it.

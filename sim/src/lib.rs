@@ -48,6 +48,12 @@ pub mod campaign;
 
 pub mod seeds;
 
+#[cfg(feature = "cli")]
+mod shrink;
+
+#[cfg(feature = "cli")]
+mod story;
+
 pub mod page;
 
 #[cfg(feature = "cli")]

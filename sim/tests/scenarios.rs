@@ -4,7 +4,7 @@
 //! each start and printed, so that every failure can be reproduced.
 
 use std::path::PathBuf;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 use std::sync::atomic::AtomicBool;
 
 use libtest_mimic::{Arguments, Failed, Trial};
@@ -13,7 +13,6 @@ use squall_sim::campaign::single::How;
 use squall_sim::campaign::sweep::{Job, Named, RUNS_FOR_MARKS, Sums, Sweep};
 use squall_sim::run::subject::KvSubject;
 use squall_sim::scenario::{self, Source};
-use squall_sim::seeds::record::Record;
 
 /// The seeds that always run.
 const FIXED: [u64; 4] = [1, 2, 3, 4];
@@ -76,25 +75,14 @@ fn run(source: &Source, seeds: &[u64]) -> Result<(), Failed> {
     }
     if let Some(failed) = report.failed.first() {
         let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../seeds");
-        let record = Record::of(&failed.judged, None);
-        if std::env::var_os("CI").is_some() {
-            // The record file may be lost with the machine, so the complete plan is printed.
-            println!("{}", record.as_ref().map(Record::to_ron).unwrap_or_default());
-        }
-        let record = record.map(|record| record.write(&folder)).transpose()?;
-        let file = record.map(|path| path.display().to_string()).unwrap_or_default();
-        let failure = &failed.failure;
-        return Err(format!(
-            "{} of {} seeds failed; seed {}: {} is violated: {}\n  recorded as {file}\n  again: cargo run --release -- replay {} --seed {}",
-            report.failed.len(),
-            report.tallies[0].runs,
-            failed.judged.plan.seed,
-            failure.property,
-            failure.message,
-            source.name,
-            failed.judged.plan.seed,
-        )
-        .into());
+        // The program records the failure, shrinks it and tells its story.
+        let (seed, failure) = (failed.judged.plan.seed.to_string(), &failed.failure);
+        let run = Command::new(env!("CARGO_BIN_EXE_squall"))
+            .args(["run", &source.name, "--seed", &seed, "--out"])
+            .arg(folder)
+            .output()?;
+        let (count, runs, told) = (report.failed.len(), report.tallies[0].runs, String::from_utf8_lossy(&run.stderr));
+        return Err(format!("{count} of {runs} seeds failed; seed {seed}: {}\n{told}", failure.message).into());
     }
     let tally = &report.tallies[0];
     let missing: Vec<_> = tally.missing(&named.scenario).iter().map(|mark| mark.name()).collect();

@@ -94,6 +94,7 @@ pub const EDGES: &[Edge] = &[
         "a test, which reads its seeds from the environment before it runs",
     ),
     ("sim/src/campaign/sweep.rs", &[Ban::Threads, Ban::Clock], "threads and CPU time between runs, never inside of one"),
+    ("sim/src/campaign/probes.rs", &[Ban::Threads], "threads for whole runs, whose results are taken in a fixed order"),
     ("sim/src/campaign/apart.rs", &[Ban::Threads], "a thread for a whole run, which has no other"),
     ("sim/src/campaign/panics.rs", &[Ban::Threads], "what a panic said, from the hook to the catch on the same thread"),
     ("sim/src/run/disorder.rs", &[Ban::Unordered], "the planted nondeterminism that comparisons must find"),

@@ -65,6 +65,7 @@ const TREE_RULES: &[TreeRule] = &[
     modules::have_one_form,
     scenarios::are_not_listed_in_code,
     scenarios::are_found_by_the_build,
+    scenarios::records_are_small,
     links::resolve,
 ];
 

@@ -91,3 +91,13 @@ pub fn are_embedded(tree: &Tree, table: &str) -> Vec<Finding> {
     }
     findings
 }
+
+/// Checks that the records in `seeds/` stay below 3 MiB together. The finding names the largest one.
+#[must_use]
+pub fn records_are_small(tree: &Tree) -> Vec<Finding> {
+    let records = || tree.files.iter().filter(|file| file.path.starts_with("seeds/") && file.has_extension("ron"));
+    let bytes: usize = records().map(|file| file.text().len()).sum();
+    let largest = records().max_by_key(|file| file.text().len()).filter(|_| bytes >= 3 << 20);
+    let expected = "less than 3 MiB: use `squall shrink` before you fix the bug";
+    Vec::from_iter(largest.map(|file| Finding::new(&file.path, 1, format!("{bytes} bytes in `seeds/`"), expected)))
+}

@@ -66,3 +66,10 @@ fn every_scenario_is_in_the_table_once() {
     let swapped = table(&["calm", "cut", "deep/storm", "pause"]).replace("scenarios/cut.ron", "scenarios/calm.ron");
     assert_eq!(scenarios::are_embedded(&tree, &swapped).len(), 1, "the name of one, the text of another");
 }
+
+#[test]
+fn records_stay_small_together() {
+    let text = "/".repeat(2 << 20);
+    let with = |path| messages(scenarios::records_are_small, &[("seeds/a.ron", &text), (path, &text)]).len();
+    assert_eq!((with("seeds/mutants/b.ron"), with("sim/b.ron")), (1, 0));
+}

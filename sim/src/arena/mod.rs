@@ -19,7 +19,7 @@ use squall_raft::types::{LocalTime, NodeId};
 pub use self::kind::{ArenaKind, NotBuilt};
 use crate::disk::{Disk, DiskFault, DiskWeather, FaultOutcome};
 use crate::entropy::Entropy;
-use crate::network::{LinkFaults, LinkWeather};
+use crate::network::{LinkFaults, LinkWeather, Trap};
 use crate::scenario::Capability;
 #[cfg(madsim)]
 pub use crate::systems::squall::madsim;
@@ -206,6 +206,12 @@ pub trait Arena<P: Process>: Sized {
     fn set_link_faults(&mut self, _from: NodeId, _to: NodeId, _faults: LinkFaults, _observer: &mut impl Observer<P>) -> bool {
         false
     }
+
+    /// Lets a fate wait on a directed link for its message. An arena without single messages does nothing.
+    fn add_trap(&mut self, _from: NodeId, _to: NodeId, _trap: Trap) {}
+
+    /// Makes all later draws from other entropy. An arena that cannot branch does nothing.
+    fn reseed(&mut self, _entropy: Entropy) {}
 
     /// Changes the weather of all links of a client.
     fn set_client_weather(&mut self, client: ClientId, weather: LinkWeather, observer: &mut impl Observer<P>) -> bool;

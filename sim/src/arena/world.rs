@@ -11,7 +11,7 @@ use squall_raft::types::{LocalTime, NodeId};
 use super::{Arena, Traffic};
 use crate::disk::{Disk, DiskFault, DiskWeather, FaultOutcome};
 use crate::entropy::Entropy;
-use crate::network::{LinkFaults, LinkWeather};
+use crate::network::{LinkFaults, LinkWeather, Trap};
 use crate::scenario::Capability;
 use crate::world::{ClientId, Counters, Observer, RequestHandle, Settings, Status, Step, World};
 
@@ -121,6 +121,14 @@ impl<P: Process> Arena<P> for World<P> {
 
     fn set_link_faults(&mut self, from: NodeId, to: NodeId, faults: LinkFaults, observer: &mut impl Observer<P>) -> bool {
         self.set_link_faults(from, to, faults, observer)
+    }
+
+    fn add_trap(&mut self, from: NodeId, to: NodeId, trap: Trap) {
+        self.add_trap(from, to, trap);
+    }
+
+    fn reseed(&mut self, entropy: Entropy) {
+        self.reseed(entropy);
     }
 
     fn set_client_weather(&mut self, client: ClientId, weather: LinkWeather, observer: &mut impl Observer<P>) -> bool {

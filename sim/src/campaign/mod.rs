@@ -13,6 +13,8 @@ pub mod findings;
 pub mod hunt;
 pub mod pairs;
 pub mod panics;
+#[cfg(feature = "cli")]
+pub(crate) mod probes;
 pub mod shard;
 pub mod single;
 pub mod sweep;

@@ -4,7 +4,7 @@
 //! two differ, the difference is the failure. Not here: many seeds ([`super::sweep`]).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
 use squall_checkers::violation::{Property, Violation};
@@ -16,6 +16,7 @@ use super::{determinism, panics};
 use crate::arena::{Arena, ArenaKind};
 use crate::plan::Plan;
 use crate::run::finish::Outcome;
+use crate::run::record::course::{Course, Steering};
 use crate::run::settings::SettingsError;
 use crate::run::tape::{Line, Recorder};
 use crate::run::text::Seconds;
@@ -109,6 +110,7 @@ pub(crate) struct Ran {
 
 impl Ran {
     /// A run that has not ended.
+    #[cfg(feature = "harness")]
     pub fn left(plan: Arc<Plan>, how: How, violation: &Violation) -> Self {
         let failure = verdict::against(&plan.expect, Did::Violated(violation));
         Self { judged: Judged::new(plan, how, None, failure), tried: Tried::new(), own_marks: BTreeSet::new() }
@@ -156,26 +158,12 @@ pub(crate) fn judge_telling<S: System>(
     how: How,
     failed: &dyn Fn(&Judged),
 ) -> Result<Ran, SettingsError> {
-    let Attempt { came_to, tried, cpu_ns_apart, moments, .. } = attempt(&plan, subject, how, ())?;
-    let Moments { mut wrong_at_ns, mut excluded } = moments;
-    let violation = came_to.violation();
-    let did = match &violation {
-        // Another run would not end either.
-        Some(violation) if matches!(came_to, CameTo::Nothing) => return Ok(Ran::left(plan, how, violation)),
-        Some(violation) => Did::Violated(violation),
-        None if came_to.is_unavailable() => Did::Unavailable,
-        None => Did::Nothing,
-    };
-    let failure = verdict::against(&plan.expect, did);
+    let Attempt { came_to, tried, cpu_ns_apart, moments, .. } = attempt(&plan, subject, how, None, ())?;
+    let (hangs, (failure, wrong_at_ns)) = (matches!(came_to, CameTo::Nothing), came_to.failure(&plan, moments));
     let mut judged = Judged { cpu_ns_apart, ..Judged::new(plan, how, came_to.outcome(), failure) };
-    if let (None, Some(outcome)) = (&judged.failure, &judged.outcome) {
-        excluded.retain(|(_, mark)| outcome.marks.contains_key(mark));
-        if let Some((at_ns, first)) = excluded.into_iter().min() {
-            let at = |failure: Failure| Failure { message: format!("{}, at {}", failure.message, Seconds(at_ns)), ..failure };
-            (judged.failure, wrong_at_ns) = (verdict::excluded(&[first], &outcome.marks).map(at), Some(at_ns));
-        }
-    }
-    if judged.failure.is_some() {
+    if hangs {
+        // Another run would not end either.
+    } else if judged.failure.is_some() {
         failed(&judged);
         gather(&mut judged, subject, how, wrong_at_ns)?;
     } else if how.twice {
@@ -192,7 +180,34 @@ pub fn watch<S: System, O>(plan: &Arc<Plan>, subject: &S, how: How, observer: O)
 where
     O: Observer<S::Process> + Send + 'static,
 {
-    Ok(attempt(plan, subject, how, observer)?.observer)
+    Ok(attempt(plan, subject, how, None, observer)?.observer)
+}
+
+/// A single run that is looked into.
+#[cfg(feature = "cli")]
+#[derive(Clone, Debug)]
+pub(crate) struct Probe {
+    pub failure: Option<Failure>,
+    /// The numbers of the events that the check has named.
+    pub evidence: Vec<u64>,
+    /// The time of the failure, which may be noticed only later.
+    pub failed_at_ns: u64,
+    pub course: Course,
+}
+
+/// Runs a plan once, and gathers no evidence by a second run. Also returns the observer, unless the run hangs.
+#[cfg(feature = "cli")]
+pub(crate) fn probe<S: System, O: Observer<S::Process> + Send + 'static>(
+    plan: &Arc<Plan>,
+    subject: &S,
+    how: How,
+    steering: Steering,
+    observer: O,
+) -> Result<(Probe, Option<O>), SettingsError> {
+    let Attempt { came_to, observer, moments, course, .. } = attempt(plan, subject, how, Some(steering), observer)?;
+    let (failure, wrong_at_ns) = came_to.failure(plan, moments);
+    let evidence = came_to.violation().into_iter().flat_map(|violation| violation.evidence).map(|said| said.event).collect();
+    Ok((Probe { failure, evidence, failed_at_ns: wrong_at_ns.unwrap_or(u64::MAX).min(course.end_ns), course }, observer))
 }
 
 /// The result of running a plan once.
@@ -203,6 +218,22 @@ struct Attempt<O> {
     tried: Tried,
     cpu_ns_apart: u64,
     moments: Moments,
+    /// Only a run with steering has one.
+    #[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only the command line steers"))]
+    course: Course,
+}
+
+impl<O> Attempt<O> {
+    fn new(came_to: CameTo) -> Self {
+        Self {
+            came_to,
+            observer: None,
+            tried: Tried::new(),
+            cpu_ns_apart: 0,
+            moments: Moments::default(),
+            course: Course::default(),
+        }
+    }
 }
 
 /// Times at which a run has failed before its end.
@@ -221,13 +252,36 @@ enum CameTo {
     Panic(String),
     /// The run did not end within the time limit.
     Nothing,
+    /// The steering has stopped the run.
+    Stopped,
 }
 
 impl CameTo {
+    /// The difference from the plan's expectation, and its time if that is before the end of the run.
+    fn failure(&self, plan: &Plan, Moments { wrong_at_ns, mut excluded }: Moments) -> (Option<Failure>, Option<u64>) {
+        let violation = self.violation();
+        let did = match (&violation, self) {
+            (Some(violation), _) => Did::Violated(violation),
+            (None, Self::Stopped) => return (None, None),
+            (None, Self::Outcome(outcome)) if outcome.unavailable => Did::Unavailable,
+            (None, _) => Did::Nothing,
+        };
+        let failure = verdict::against(&plan.expect, did);
+        if let (None, Self::Outcome(outcome)) = (&failure, self) {
+            excluded.retain(|(_, mark)| outcome.marks.contains_key(mark));
+            if let Some((at_ns, first)) = excluded.into_iter().min() {
+                let at = |failure: Failure| Failure { message: format!("{}, at {}", failure.message, Seconds(at_ns)), ..failure };
+                return (verdict::excluded(&[first], &outcome.marks).map(at), Some(at_ns));
+            }
+        }
+        (failure, wrong_at_ns)
+    }
+
     fn violation(&self) -> Option<Box<Violation>> {
         match self {
             Self::Outcome(outcome) => outcome.violation.clone(),
             Self::Panic(said) => Some(Violation::new(Property::Panic, said.clone())),
+            Self::Stopped => None,
             Self::Nothing => {
                 let message = format!("the run did not end within {} s of wall time", apart::LIMIT.as_secs());
                 Some(Violation::new(Property::Stuck, message))
@@ -235,14 +289,10 @@ impl CameTo {
         }
     }
 
-    fn is_unavailable(&self) -> bool {
-        matches!(self, Self::Outcome(outcome) if outcome.unavailable)
-    }
-
     fn outcome(self) -> Option<Outcome> {
         match self {
             Self::Outcome(outcome) => Some(*outcome),
-            Self::Panic(_) | Self::Nothing => None,
+            Self::Panic(_) | Self::Nothing | Self::Stopped => None,
         }
     }
 
@@ -257,12 +307,18 @@ impl CameTo {
 }
 
 /// Runs a plan to its end in the arena that `how` names.
-fn attempt<S: System, O>(plan: &Arc<Plan>, subject: &S, how: How, observer: O) -> Result<Attempt<O>, SettingsError>
+fn attempt<S: System, O>(
+    plan: &Arc<Plan>,
+    subject: &S,
+    how: How,
+    steering: Option<Steering>,
+    observer: O,
+) -> Result<Attempt<O>, SettingsError>
 where
     O: Observer<S::Process> + Send + 'static,
 {
     how.arena.built()?;
-    S::in_arena(how.arena, Attempting { plan, subject, how, observer })
+    S::in_arena(how.arena, Attempting { plan, subject, how, steering, observer })
 }
 
 /// The arguments of an attempt.
@@ -270,6 +326,7 @@ struct Attempting<'a, S, O> {
     plan: &'a Arc<Plan>,
     subject: &'a S,
     how: How,
+    steering: Option<Steering>,
     observer: O,
 }
 
@@ -277,68 +334,54 @@ impl<S: System, O: Observer<S::Process> + Send + 'static> InArena<S> for Attempt
     type Output = Attempt<O>;
 
     fn work<A: Arena<S::Process>>(self) -> Result<Attempt<O>, SettingsError> {
-        let attempt = if self.how.is_apart() { attempt_apart::<S, A, O> } else { attempt_here::<S, A, O> };
-        attempt(self.plan, self.subject, self.how, self.observer)
+        if self.how.is_apart() { self.apart::<A>() } else { self.here::<A>() }
     }
 }
 
-/// As [`attempt_here`], but on a fresh thread and with a time limit.
-fn attempt_apart<S, A, O>(plan: &Arc<Plan>, subject: &S, how: How, observer: O) -> Result<Attempt<O>, SettingsError>
-where
-    S: System,
-    A: Arena<S::Process>,
-    O: Observer<S::Process> + Send + 'static,
-{
-    let (plan, subject) = (Arc::clone(plan), subject.clone());
-    let ended = apart::apart(apart::LIMIT, move || {
-        let attempt = attempt_here::<S, A, O>(&plan, &subject, how, observer)?;
-        Ok(Attempt { cpu_ns_apart: cpu_ns(), ..attempt })
-    });
-    match ended {
-        Ended::Done(attempt) => attempt,
-        Ended::Vanished => {
-            let said = "the thread of the run ended without a result".to_owned();
-            Ok(Attempt {
-                came_to: CameTo::Panic(said),
-                observer: None,
-                tried: Tried::new(),
-                cpu_ns_apart: 0,
-                moments: Moments::default(),
-            })
+impl<S: System, O: Observer<S::Process> + Send + 'static> Attempting<'_, S, O> {
+    /// As [`Self::here`], but on a fresh thread and with a time limit.
+    fn apart<A: Arena<S::Process>>(self) -> Result<Attempt<O>, SettingsError> {
+        let Self { plan, subject, how, steering, observer } = self;
+        let (plan, subject) = (Arc::clone(plan), subject.clone());
+        let ended = apart::apart(apart::LIMIT, move || {
+            let attempt = Attempting { plan: &plan, subject: &subject, how, steering, observer }.here::<A>()?;
+            Ok(Attempt { cpu_ns_apart: cpu_ns(), ..attempt })
+        });
+        match ended {
+            Ended::Done(attempt) => attempt,
+            Ended::Vanished => Ok(Attempt::new(CameTo::Panic("the thread of the run ended without a result".to_owned()))),
+            Ended::Left => Ok(Attempt::new(CameTo::Nothing)),
         }
-        Ended::Left => Ok(Attempt {
-            came_to: CameTo::Nothing,
-            observer: None,
-            tried: Tried::new(),
-            cpu_ns_apart: 0,
-            moments: Moments::default(),
-        }),
     }
-}
 
-/// Runs to the end, or to a panic, on this thread.
-fn attempt_here<S, A, O>(plan: &Arc<Plan>, subject: &S, how: How, mut observer: O) -> Result<Attempt<O>, SettingsError>
-where
-    S: System,
-    A: Arena<S::Process>,
-    O: Observer<S::Process>,
-{
-    // A panic leaves the arena and the run half changed. Both are dropped unread.
-    let caught = catch_unwind(AssertUnwindSafe(|| {
-        let mut run = start_in::<S, A>(plan, subject, how, &mut observer)?;
-        while !run.is_over() {
-            run.step(&mut observer);
-        }
-        let excluded = plan.never.iter().map(|mark| (run.excluded_at_ns(*mark), *mark)).collect();
-        let tried = run.tried().clone();
-        let (outcome, wrong_at_ns) = run.finish_with_time(&mut observer);
-        Ok::<_, SettingsError>((outcome, tried, Moments { wrong_at_ns, excluded }))
-    }));
-    let (came_to, tried, moments) = match caught {
-        Ok(ended) => ended.map(|(outcome, tried, moments)| (CameTo::Outcome(Box::new(outcome)), tried, moments))?,
-        Err(_) => (CameTo::Panic(panics::take()), Tried::new(), Moments::default()),
-    };
-    Ok(Attempt { came_to, observer: Some(observer), tried, cpu_ns_apart: 0, moments })
+    /// Runs to the end, or to a panic, on this thread.
+    fn here<A: Arena<S::Process>>(self) -> Result<Attempt<O>, SettingsError> {
+        let Self { plan, subject, how, mut steering, mut observer } = self;
+        let mut course = Course::default();
+        let caught = catch_unwind(AssertUnwindSafe(|| {
+            let mut run = start_in::<S, A>(plan, subject, how, &mut observer)?;
+            let stepped = catch_unwind(AssertUnwindSafe(|| {
+                while !run.is_over() && steering.as_mut().is_none_or(|steering| run.steer(steering)) {
+                    run.step(&mut observer);
+                }
+            }));
+            if steering.is_some() {
+                course = run.course(observer.wants_events());
+            }
+            // A panic leaves the arena half changed. It is dropped while the panic unwinds.
+            stepped.unwrap_or_else(|panic| resume_unwind(panic));
+            if !run.is_over() {
+                return Ok(Attempt::new(CameTo::Stopped));
+            }
+            let excluded = plan.never.iter().map(|mark| (run.excluded_at_ns(*mark), *mark)).collect();
+            let tried = run.tried().clone();
+            let (outcome, wrong_at_ns) = run.finish_with_time(&mut observer);
+            let moments = Moments { wrong_at_ns, excluded };
+            Ok::<_, SettingsError>(Attempt { tried, moments, ..Attempt::<O>::new(CameTo::Outcome(Box::new(outcome))) })
+        }));
+        let attempt = caught.unwrap_or_else(|_| Ok(Attempt::new(CameTo::Panic(panics::take()))))?;
+        Ok(Attempt { observer: Some(observer), course, ..attempt })
+    }
 }
 
 /// Runs a failing plan again to write its tape. Its last events end with the wrong answer or the excluded mark, if there is one.
@@ -347,7 +390,7 @@ fn gather<S: System>(judged: &mut Judged, subject: &S, how: How, wrong_at_ns: Op
     if let Some(violation) = judged.outcome.as_ref().and_then(|outcome| outcome.violation.clone()) {
         recorder = recorder.explaining(violation);
     }
-    let Attempt { came_to, observer, cpu_ns_apart, .. } = attempt(&judged.plan, subject, how, recorder)?;
+    let Attempt { came_to, observer, cpu_ns_apart, .. } = attempt(&judged.plan, subject, how, None, recorder)?;
     judged.cpu_ns_apart += cpu_ns_apart;
     if let Some(recorder) = observer {
         judged.tape = recorder.lines().to_vec();
@@ -364,7 +407,7 @@ fn gather<S: System>(judged: &mut Judged, subject: &S, how: How, wrong_at_ns: Op
 
 /// Runs a plan once more and compares the results.
 fn again<S: System>(judged: &mut Judged, subject: &S, how: How) -> Result<(), SettingsError> {
-    let Attempt { came_to, cpu_ns_apart, .. } = attempt(&judged.plan, subject, how, ())?;
+    let Attempt { came_to, cpu_ns_apart, .. } = attempt(&judged.plan, subject, how, None, ())?;
     judged.cpu_ns_apart += cpu_ns_apart;
     if came_to.is_alike(judged.outcome.as_ref()) { Ok(()) } else { compare(judged, subject, how) }
 }

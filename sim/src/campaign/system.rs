@@ -9,10 +9,10 @@ use squall_checkers::violation::Property;
 use super::single::{How, Judged, Ran, judge_telling};
 use super::sweep::Named;
 use crate::arena::ArenaKind;
-use crate::plan::Plan;
+use crate::plan::{Client, Plan};
 use crate::run::settings::SettingsError;
 use crate::scenario::choices::Own;
-use crate::scenario::{Capability, Invalid, ScenarioError, Source};
+use crate::scenario::{Capability, Invalid, Path, ScenarioError, Source};
 use crate::system::System;
 
 /// Turns scenarios into plans, and plans into verdicts.
@@ -28,8 +28,8 @@ pub(crate) trait AnySystem: Sync {
         Plan::draw(&named.name, &named.scenario, seed)
     }
 
-    /// Checks that it can run the operations of a recorded plan.
-    fn admit(&self, _plan: &Plan) -> Result<(), Invalid> {
+    /// Checks that it can run the operations of a record or a script. The list of clients stands at `path`.
+    fn admit(&self, _clients: &[Client], _path: &Path) -> Result<(), Invalid> {
         Ok(())
     }
 
@@ -58,6 +58,12 @@ impl dyn AnySystem + '_ {
     pub(crate) fn read(&self, source: &Source) -> Result<Named, ScenarioError> {
         let (text, own) = self.split(source)?;
         let mut scenario = crate::Scenario::parse(&source.file, &text)?;
+        let locate = |invalid| ScenarioError::locate(&source.file, &text, &invalid);
+        let script = Path::new().field("clients").item(0).field("load").item(0);
+        self.admit(scenario.script().unwrap_or_default(), &script).map_err(locate)?;
+        if self.is_engine() {
+            crate::scenario::fault::check_kinds(scenario.faults.iter().map(|fault| &fault.what)).map_err(locate)?;
+        }
         scenario.disk.choices.own = own;
         Ok(Named { name: source.name.clone(), scenario })
     }

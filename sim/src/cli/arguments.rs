@@ -40,6 +40,10 @@ pub(super) enum Command {
     Hunt(super::hunt::Hunt),
     /// Run a recorded failure or one seed of a scenario again, and compare two such runs.
     Replay(Replay),
+    /// Reduce a recorded failure to the few faults and operations that it needs.
+    Shrink(super::shrink::Shrink),
+    /// Draw a recorded failure as a page for a browser.
+    Report(super::report::Report),
     /// Crash a node at each disk operation of a run, and again at each operation of the recovery.
     Crashpoints(Crashpoints),
     /// Judge recorded histories of clients. Exit 0 if each is linearizable, 10 if one is not, 14 if a limit was reached.
@@ -106,6 +110,8 @@ pub(super) struct Run {
     /// The folder for records of failures [default: seeds].
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
+    #[command(flatten)]
+    pub aftermath: super::aftermath::Aftermath,
     /// Write the clients' history of each run into this folder, for `squall check`.
     #[arg(long, value_name = "DIR")]
     pub history_out: Option<PathBuf>,
@@ -130,6 +136,9 @@ pub(super) struct Replay {
     /// The arena in which a scenario runs. A seed file runs in the arena of its record.
     #[arg(long, value_parser = arenas())]
     pub arena: Option<ArenaKind>,
+    /// Print the events that have led to the failure on standard output.
+    #[arg(long, conflicts_with = "against")]
+    pub story: bool,
     /// Print every event.
     #[arg(long)]
     pub trace: bool,
@@ -246,6 +255,9 @@ pub(super) enum Scenario {
     New {
         /// Its name.
         name: String,
+        /// Take the settings, faults and operations of this record instead.
+        #[arg(long, value_name = "RECORD")]
+        from: Option<PathBuf>,
     },
 }
 

@@ -57,6 +57,7 @@ pub(super) struct Campaign {
 impl Campaign {
     /// Prepares a campaign. Checks first that its files can be written.
     pub fn new(scenarios: Scenarios, jobs: Vec<Job>, arguments: &Run) -> Result<Arc<Self>, Refused> {
+        arguments.aftermath.check()?;
         let failures = Failures::new(arguments.out.as_deref(), Recorded::SomeOfProperty)?;
         let histories = arguments.history_out.as_deref().map(|folder| Histories::new(folder, &scenarios.named)).transpose()?;
         let options = Options { history: histories.is_some(), ..Options::default() };
@@ -120,13 +121,16 @@ impl Campaign {
             let _ = output::json(&json);
         }
         let refused = if let Ended::Done(Err((name, error))) = ended { Some(format!("{name}: {error}")) } else { None };
+        self.stop.store(true, Ordering::Relaxed);
+        if !self.failures.finish(Some(&arguments.aftermath).filter(|_| stopped != Some(Stopped::Interrupted)), self.workers) {
+            json.stopped = Some(Stopped::Interrupted);
+        }
         self.end(&json, &report, refused)
     }
 
-    /// Prints failures, and the reason for missing runs. They come last, because people look for them first.
+    /// Prints panics, and the reason for missing runs. They come last, because people look for them first.
     /// Returns the exit code.
     fn end(&self, json: &RunJson, report: &Report, refused: Option<String>) -> u8 {
-        eprint!("{}", self.failures.describe());
         for PanicJson { name, seed, message, replay } in &json.panics {
             eprintln!("\n{name} seed {seed}: {}\n  again: {replay}", program().blame(message));
         }

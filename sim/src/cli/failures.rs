@@ -11,15 +11,17 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 
+use super::aftermath::{Aftermath, print_in_ci};
 use super::program::program;
 use super::shell::{command, quoted};
 use super::{Refused, brief};
 use crate::campaign::cause::cause;
-use crate::campaign::single::Judged;
+use crate::campaign::single::{How, Judged};
 use crate::campaign::sweep::Job;
 use crate::campaign::verdict::Verdict;
 use crate::seeds::folder;
 use crate::seeds::record::Record;
+use crate::story::chronicle::Chronicle;
 use crate::system::check_of;
 
 /// The folder for records, if `--out` is not given.
@@ -82,8 +84,8 @@ struct FailureParts {
 #[derive(Default)]
 struct AlikeFailures {
     count: usize,
-    /// The first one in the order of jobs, with its full description. The description is empty if it will not be shown.
-    first: Option<(JobOrder, String)>,
+    /// The first one in the order of jobs, with its run if it may be shown.
+    first: Option<(JobOrder, Option<Judged>)>,
     /// The first record.
     seed_file: Option<String>,
 }
@@ -158,14 +160,29 @@ impl Failures {
         parts.causes.iter().filter_map(|(cause, alike)| Some((cause.clone(), alike.seed_file.clone()?))).collect()
     }
 
-    /// Describes the first failure of each cause in full, and gives the number of the others.
-    pub fn describe(&self) -> String {
+    /// Works on the records. Then describes the first failure of each cause in full, and gives the number of the others. After
+    /// Ctrl-C there is no `aftermath`, and nothing runs again. Returns false if Ctrl-C has ended this work.
+    pub fn finish(&self, aftermath: Option<&Aftermath>, jobs: usize) -> bool {
         let parts = self.lock();
         let mut causes: Vec<_> = parts.causes.values().filter_map(|of| Some((of.first.as_ref()?, of.count))).collect();
-        causes.sort_unstable();
+        causes.sort_unstable_by_key(|((place, _), _)| *place);
+        // The failures that will be shown get their budget first.
+        let mut told = Vec::from_iter(&parts.told);
+        told.sort_by_key(|(place, _)| causes.iter().all(|((first, _), _)| first != *place));
+        let records = Vec::from_iter(told.iter().filter_map(|(_, told)| told.seed_file.as_ref()).map(PathBuf::from));
+        let mut runs = BTreeMap::new();
+        let is_done =
+            aftermath.is_some_and(|it| it.work(&records, jobs, |path, judged| drop(runs.insert(path.to_owned(), judged))));
+        print_in_ci(&records);
         let mut out = String::new();
         // Writing into a string cannot fail.
-        for ((_, told), count) in causes.iter().take(SHOWN_MAX) {
+        for ((place, judged), count) in causes.iter().take(SHOWN_MAX) {
+            let Some((judged, FailureJson { seed_file, replay, .. })) = judged.as_ref().zip(parts.told.get(place)) else {
+                continue;
+            };
+            let recorded = seed_file.as_ref().and_then(|file| runs.get(Path::new(file)));
+            let told =
+                describe_recorded(judged, recorded, is_done.then(|| How { arena: judged.arena, ..How::default() }), replay);
             let _ = match count {
                 1 => write!(out, "\n{told}"),
                 _ => write!(out, "\n{count} failures are alike, and this is the first one:\n{told}"),
@@ -175,7 +192,8 @@ impl Failures {
             let rest: usize = causes[SHOWN_MAX..].iter().map(|(_, count)| count).sum();
             let _ = writeln!(out, "\nand {rest} more failures, each named above");
         }
-        out
+        eprint!("{out}");
+        is_done
     }
 
     fn keep(&self, parts: &mut FailureParts, place: JobOrder, judged: &Judged, again: &str) -> Option<String> {
@@ -187,17 +205,17 @@ impl Failures {
         if self.recorded == Recorded::OneOfCause && !is_recorded {
             return None;
         }
-        let written = Record::of(judged, None).filter(|_| is_recorded).map(|record| write(&record, &self.folder));
+        let written = Record::of(judged, None).filter(|_| is_recorded).map(|record| write(record, &self.folder));
         let (file, error) = written.map_or((None, None), |written| written.map_or_else(|e| (None, Some(e)), |f| (Some(f), None)));
         let name = judged.plan.scenario.clone();
-        let replay = file.as_ref().map_or_else(|| again.to_owned(), |file| format!("{} replay {}", command(), quoted(file)));
+        let replay = file.as_ref().map_or_else(|| again.to_owned(), |file| replay_command(file));
         let line = match (&file, &error) {
             (Some(file), _) => format!("{name} seed {seed}: {property} is violated, recorded in {}", file.display()),
             (None, Some(error)) => format!("{name} seed {seed}: {property} is violated, NOT recorded: {error}; again: {replay}"),
             (None, None) => format!("{name} seed {seed}: {property} is violated"),
         };
         let seed_file = file.map(|file| file.display().to_string());
-        parts.keep_first(cause, place, seed_file.as_ref(), || describe(judged, &replay));
+        parts.keep_first(cause, place, seed_file.as_ref(), judged);
         let check = check_of(&failure.message).map(|(check, _)| check.to_owned());
         parts.told.insert(place, FailureJson { name, seed, property, check, seed_file, replay, record_error: error });
         Some(line)
@@ -217,13 +235,13 @@ impl FailureParts {
         }
     }
 
-    /// Keeps the description and the record of a failure if it is the first one of its cause.
-    fn keep_first(&mut self, cause: String, place: JobOrder, seed_file: Option<&String>, describe: impl FnOnce() -> String) {
+    /// Keeps the run and the record of a failure if it is the first one of its cause.
+    fn keep_first(&mut self, cause: String, place: JobOrder, seed_file: Option<&String>, judged: &Judged) {
         let is_before = |of: &AlikeFailures| of.first.as_ref().is_some_and(|(first, _)| *first < place);
         let is_shown = self.causes.values().filter(|of| is_before(of)).count() < SHOWN_MAX;
         let alike = self.causes.entry(cause).or_default();
         if !is_before(alike) {
-            alike.first = Some((place, if is_shown { describe() } else { String::new() }));
+            alike.first = Some((place, is_shown.then(|| judged.clone())));
         }
         if alike.seed_file.is_none() {
             alike.seed_file = seed_file.cloned();
@@ -231,29 +249,54 @@ impl FailureParts {
     }
 }
 
-/// Writes a record of this program's system into a folder.
-pub(crate) fn write(record: &Record, folder: &Path) -> Result<PathBuf, String> {
-    let system = program().name.as_deref();
-    if std::env::var_os("CI").is_some() {
-        // The file may be lost with the machine, so its content is printed, too.
-        eprintln!("\n{}", record.to_ron_of(system));
-    }
-    record.write_of(system, folder).map_err(|error| format!("{}: {error}", folder.display()))
+/// Writes a record of this program's system into a folder. It needs no tape, because each replay has the same one.
+pub(crate) fn write(record: Record, folder: &Path) -> Result<PathBuf, String> {
+    let record = Record { tape: Vec::new(), tape_dropped: 0, ..record };
+    record.write_of(program().name.as_deref(), folder).map_err(|error| format!("{}: {error}", folder.display()))
 }
 
-/// Describes a failure in full. `replay` is the command that repeats it.
-pub(crate) fn describe(judged: &Judged, replay: &str) -> String {
+pub(crate) fn replay_command(record: &Path) -> String {
+    format!("{} replay {}", command(), quoted(record))
+}
+
+/// Describes a failure in full. `replay` is the command that repeats it. With `how`, it is run again for its story.
+pub(crate) fn describe(judged: &Judged, how: Option<How>, replay: &str) -> String {
     let Some(failure) = &judged.failure else { return String::new() };
     let (name, property) = (&judged.plan.scenario, failure.property.name());
     let head = format!("{name} seed {}: {property} is violated", judged.plan.seed);
-    let story = brief::times(&format!("  {}\n  drawn: {}\n{}", failure.message, judged.plan.summary(), evidence(judged)));
-    format!("{head}\n{story}  beside another build: {replay} --against BINARY\n  again: {replay}\n")
+    let evidence = evidence(judged, &how.map(|how| story(judged, how)).unwrap_or_default());
+    let body = brief::times(&format!("  {}\n  drawn: {}\n{evidence}", failure.message, judged.plan.summary()));
+    format!("{head}\n{body}  beside another build: {replay} --against BINARY\n  again: {replay}\n")
 }
 
-/// The events that have led to a failure, and the last ones of its run.
-pub(super) fn evidence(Judged { failure, last_events, .. }: &Judged) -> String {
-    let because = failure.iter().flat_map(|failure| &failure.evidence).map(|line| format!("  because of {line}\n"));
-    let title = (!last_events.is_empty()).then(|| "  last events:\n".to_owned());
-    let last = last_events[last_events.len().saturating_sub(10)..].iter().map(|line| format!("    {line}\n"));
-    because.chain(title).chain(last).collect()
+/// Returns whether a run has never ended.
+pub(crate) fn hangs(judged: &Judged) -> bool {
+    judged.outcome.is_none() && judged.last_events.is_empty()
+}
+
+/// The events that have led to a failure. Of two runs that differ, these are the events before they part.
+pub(super) fn story(judged: &Judged, how: How) -> Vec<String> {
+    let lines = match &judged.failure {
+        Some(failure) if failure.verdict == Verdict::Nondeterminism => Some(judged.last_events.clone()),
+        Some(_) if !hangs(judged) => {
+            Chronicle::of(&*program().inspector, &judged.plan, how, None, false).map(|it| it.story_lines())
+        }
+        _ => None,
+    };
+    lines.iter().flatten().map(|line| brief::times(line)).collect()
+}
+
+/// The facts that the check has named, and the story.
+pub(super) fn evidence(judged: &Judged, story: &[String]) -> String {
+    let because = judged.failure.iter().flat_map(|failure| &failure.evidence).map(|line| format!("  because of {line}\n"));
+    let title = (!story.is_empty()).then(|| "  story:\n".to_owned());
+    because.chain(title).chain(story.iter().map(|line| format!("    {line}\n"))).collect()
+}
+
+/// As [`describe`], for a failure whose record has the run `recorded`. That one may have been shrunk.
+pub(crate) fn describe_recorded(judged: &Judged, recorded: Option<&Judged>, how: Option<How>, replay: &str) -> String {
+    let text = describe(recorded.unwrap_or(judged), how, replay);
+    let Some(shrunk) = recorded.filter(|recorded| recorded.plan != judged.plan) else { return text };
+    let seed = |judged: &Judged| format!(" seed {}: ", judged.plan.seed);
+    text.replacen(&seed(shrunk), &seed(judged), 1).replacen("\n  drawn: ", "\n  shrunk to: ", 1)
 }

@@ -7,6 +7,7 @@
 #[macro_use]
 mod printing;
 
+pub(crate) mod aftermath;
 mod arguments;
 mod brief;
 #[cfg(feature = "mutants")]
@@ -23,8 +24,10 @@ mod output;
 pub(crate) mod program;
 mod progress;
 mod replay;
+mod report;
 pub(crate) mod run;
 mod scenario;
+mod shrink;
 pub(crate) mod summary;
 mod trace;
 mod witness;
@@ -89,7 +92,7 @@ pub(crate) fn main_with(command: &'static str, words: Vec<OsString>) -> ExitCode
 fn own_command() -> &'static str {
     let by_cargo = std::env::var_os("CARGO_MANIFEST_DIR").is_some();
     match (by_cargo, cfg!(feature = "mutants")) {
-        (true, true) => "cargo run --release --features squall-sim/mutants --",
+        (true, true) => "cargo run --release -p squall-sim --features mutants --",
         (true, false) => "cargo run --release --",
         (false, _) => "squall",
     }
@@ -100,6 +103,8 @@ fn dispatch(command: Command) -> Result<u8, Refused> {
         Command::Run(arguments) => run::run(&arguments),
         Command::Hunt(arguments) => hunt::hunt(&arguments),
         Command::Replay(arguments) => replay::replay(&arguments),
+        Command::Shrink(arguments) => shrink::shrink(&arguments),
+        Command::Report(arguments) => report::report(&arguments),
         Command::Crashpoints(arguments) => crashpoints::crashpoints(&arguments),
         Command::Check(arguments) => check::check(&arguments),
         Command::Diff { a, b } => diff::diff(&a, &b),

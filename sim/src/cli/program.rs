@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use super::Refused;
 use super::trace::Tracer;
 use crate::campaign::crashpoints::{Part, Walk, walk};
+use crate::campaign::probes::Prober;
 use crate::campaign::single::{How, watch};
 use crate::campaign::system::AnySystem;
 use crate::plan::Plan;
@@ -56,7 +57,11 @@ impl Program {
 
     pub fn parse_record(&self, file: &str, text: &str) -> Result<Record, ScenarioError> {
         let record = Record::parse_of(self.name.as_deref(), file, text)?;
-        self.system.admit(&record.plan).map_err(|invalid| ScenarioError::locate(file, text, &invalid.within("plan")))?;
+        let locate = |invalid: scenario::Invalid| ScenarioError::locate(file, text, &invalid.within("plan"));
+        self.system.admit(&record.plan.clients, &scenario::Path::new().field("clients")).map_err(locate)?;
+        if self.system.is_engine() {
+            scenario::fault::check_kinds(record.plan.faults.iter().map(|fault| &fault.what)).map_err(locate)?;
+        }
         Ok(record)
     }
 
@@ -88,7 +93,7 @@ pub(crate) fn program() -> &'static Program {
 pub(crate) type AnyTracer = Tracer<Box<dyn Write + Send>>;
 
 /// Runs a plan again in order to look into it. Each `None` stands for a run that hangs.
-pub(crate) trait Inspector: Send + Sync {
+pub(crate) trait Inspector: Prober + Send {
     fn trace(&self, plan: &Arc<Plan>, how: How, tracer: AnyTracer) -> Result<Option<AnyTracer>, Refused>;
 
     /// The whole trace, in memory.

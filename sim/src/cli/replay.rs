@@ -34,6 +34,8 @@ struct ReplayJson {
     bug: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     state: Option<StateAt>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    story: Option<Vec<String>>,
 }
 
 pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
@@ -63,7 +65,9 @@ pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
     } else {
         Ok(())
     };
-    show(&replayed);
+    let story = super::failures::story(judged, how);
+    show(&replayed, if arguments.story { &[] } else { &story });
+    story.iter().filter(|_| arguments.story && !arguments.json).for_each(|line| println!("{line}"));
     if let Some(state) = state.as_ref().filter(|_| !in_trace && !arguments.json) {
         println!("{state}");
     }
@@ -79,6 +83,7 @@ pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
             same_hash: replayed.same_hash,
             bug: replayed.bug.clone(),
             state,
+            story: arguments.story.then_some(story),
         })?;
     }
     let verdict = if replayed.same_hash == Some(false) { Verdict::Nondeterminism } else { judged.verdict() };
@@ -185,7 +190,7 @@ fn trace(
     Ok(tracer.map_or(Ok(()), |tracer| tracer.finish().map(drop)))
 }
 
-fn show(replayed: &Replayed) {
+fn show(replayed: &Replayed, story: &[String]) {
     let Judged { plan, failure, outcome, .. } = &replayed.judged;
     if replayed.edited {
         eprintln!("the plan is not the one that was recorded: it is run as it stands now");
@@ -215,8 +220,12 @@ fn show(replayed: &Replayed) {
     match failure {
         None => eprintln!("{}", replayed.judged.verdict().name()),
         Some(failure) => {
-            let story =
-                format!("{} is violated: {}\n{}", failure.property, failure.message, super::failures::evidence(&replayed.judged));
+            let story = format!(
+                "{} is violated: {}\n{}",
+                failure.property,
+                failure.message,
+                super::failures::evidence(&replayed.judged, story)
+            );
             eprint!("{}", super::brief::times(&story));
         }
     }

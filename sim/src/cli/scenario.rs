@@ -23,7 +23,7 @@ pub(super) fn scenario(command: &Scenario) -> Result<u8, Refused> {
     match command {
         Scenario::List { json } => list(*json),
         Scenario::Lint { scenarios } => lint(scenarios),
-        Scenario::New { name } => new(name),
+        Scenario::New { name, from } => new(name, from.as_deref()),
     }
 }
 
@@ -105,12 +105,20 @@ fn untried(source: &Source) -> Result<Vec<Finding>, Refused> {
     Ok(seen.map(finding).collect())
 }
 
-fn new(name: &str) -> Result<u8, Refused> {
+fn new(name: &str, record: Option<&std::path::Path>) -> Result<u8, Refused> {
     let file = if name.ends_with(".ron") { name.to_owned() } else { format!("{name}.ron") };
     let stem = file.trim_end_matches(".ron").rsplit('/').next().unwrap_or_default().to_owned();
+    let (text, seed) = match record.map(|path| program().record(path)).transpose()? {
+        Some(record) => {
+            let title = super::shown::name(record.message.lines().next().unwrap_or_default());
+            let seed = format!(" --seed {} --arena {}", record.plan.seed, record.arena);
+            (format!("// With{seed}, this has violated {}: {title}\n{}", record.property, record.plan.to_scenario()), seed)
+        }
+        None => (template::new_template(&stem), String::new()),
+    };
     let mut out =
         OpenOptions::new().write(true).create_new(true).open(&file).map_err(|error| Refused(format!("{file}: {error}")))?;
-    out.write_all(template::new_template(&stem).as_bytes()).map_err(|error| Refused(format!("{file}: {error}")))?;
-    println!("{file}: edit it, then: {} run {}", shell::command(), shell::quoted(&file));
+    out.write_all(text.as_bytes()).map_err(|error| Refused(format!("{file}: {error}")))?;
+    println!("{file}: edit it, then: {} run {}{seed}", shell::command(), shell::quoted(&file));
     Ok(0)
 }

@@ -2,13 +2,12 @@
 
 use std::io::{self, IsTerminal as _, Write};
 
-use squall_raft::process::Label as _;
 use tracing_subscriber::EnvFilter;
 
 use crate::plan::Plan;
 use crate::run::record::causes::{Causes, with_causes};
 use crate::run::record::state_at::StateAt;
-use crate::run::text::{Clients, Seconds};
+use crate::run::text::{Clients, Seconds, about};
 use crate::scenario::MessageKind;
 use crate::system::Described;
 use crate::world::{Observer, WorldEvent};
@@ -64,48 +63,6 @@ impl Filter {
             && (self.kinds.is_empty() || self.kinds.iter().any(|wanted| wanted == kind))
             && !(self.no_clients && kind == "client")
     }
-}
-
-/// The nodes that an event is about, and its kind. A message is about both of its ends.
-fn about<P: Described>(event: &WorldEvent<'_, P>) -> ([Option<u64>; 2], &'static str) {
-    let (one, other, kind) = match event {
-        WorldEvent::Sent { from, to, message, .. }
-        | WorldEvent::Delivered { from, to, message, .. }
-        | WorldEvent::Dropped { from, to, message, .. } => (Some(from), Some(to), message.label().kind),
-        WorldEvent::DiskStarted { node, .. }
-        | WorldEvent::DiskDone { node, .. }
-        | WorldEvent::DiskTouched { node, .. }
-        | WorldEvent::DiskFaulted { node, .. }
-        | WorldEvent::DiskRelieved { node, .. }
-        | WorldEvent::DiskWeatherSet { node, .. } => (Some(node), None, "disk"),
-        WorldEvent::Requested { to: node, .. }
-        | WorldEvent::RequestDelivered { to: node, .. }
-        | WorldEvent::RequestDropped { to: node, .. }
-        | WorldEvent::Replied { from: node, .. }
-        | WorldEvent::RepliedToNobody { from: node, .. }
-        | WorldEvent::ReplyDelivered { from: node, .. }
-        | WorldEvent::ReplyDropped { from: node, .. }
-        | WorldEvent::ClientCutChanged { node, .. } => (Some(node), None, "client"),
-        WorldEvent::ClientWeatherSet { .. } => (None, None, "client"),
-        WorldEvent::Observed { node, .. } | WorldEvent::Held { node, .. } | WorldEvent::TimerFired { node, .. } => {
-            (Some(node), None, "node")
-        }
-        WorldEvent::Booted { node, .. }
-        | WorldEvent::Killed { node, .. }
-        | WorldEvent::PowerLost { node, .. }
-        | WorldEvent::Halted { node, .. }
-        | WorldEvent::Paused { node }
-        | WorldEvent::Resumed { node, .. }
-        | WorldEvent::Reconfigured { node }
-        | WorldEvent::ClockRateSet { node, .. }
-        | WorldEvent::ClockShifted { node, .. }
-        | WorldEvent::ClockOffsetSet { node, .. } => (Some(node), None, "fault"),
-        WorldEvent::CutChanged { from: one, to: other, .. }
-        | WorldEvent::LinkWeatherSet { from: one, to: other, .. }
-        | WorldEvent::ConnectionReset { one, other, .. } => (Some(one), Some(other), "fault"),
-        WorldEvent::WakeSet { .. } | WorldEvent::Woken { .. } => (None, None, "fault"),
-    };
-    ([one, other].map(|end| end.map(|node| node.0)), kind)
 }
 
 /// Writes the line of every event between two times, and bridges observations to `tracing`.

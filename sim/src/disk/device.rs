@@ -120,7 +120,7 @@ pub(crate) struct Completed {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Device {
-    key: u64,
+    pub(crate) key: u64,
     weather: DiskWeather,
     disk: Disk,
     faults: InForce,

@@ -9,7 +9,7 @@ use super::draw::Draw;
 use super::guard::Guard;
 use super::typed::Code;
 use crate::entropy::{Entropy, Owner};
-use crate::plan::{Op, Operation, Plan, Value};
+use crate::plan::{Client, Op, Operation, Plan, Value};
 use crate::scenario::choices::Own;
 use crate::scenario::error::{suggest, without_bom};
 use crate::scenario::load::BUNDLED;
@@ -138,14 +138,14 @@ pub(super) fn command(operation: &Operation) -> &str {
     if let Op::Put(value) = &operation.op { value.tag() } else { "" }
 }
 
-/// Checks that each operation of a recorded plan is still a command of the state machine.
-pub(super) fn admit(plan: &Plan, code: &dyn Code, name: &str) -> Result<(), Invalid> {
-    for (at, client) in plan.clients.iter().enumerate() {
+/// Checks that each operation of a record or a script is still a command of the state machine.
+pub(super) fn admit(clients: &[Client], path: &Path, code: &dyn Code, name: &str) -> Result<(), Invalid> {
+    for (at, client) in clients.iter().enumerate() {
         for (n, operation) in client.operations.iter().enumerate() {
             code.encode(command(operation)).map_err(|why| Invalid {
-                path: Path::new().field("clients").item(at).field("operations").item(n).field("op"),
+                path: path.item(at).field("operations").item(n).field("op"),
                 found: format!("{:?}", command(operation)),
-                expected: format!("a command of {name} ({why}); edit the record, or remove it"),
+                expected: format!("a command of {name} ({why}); edit the file, or remove it"),
             })?;
         }
     }

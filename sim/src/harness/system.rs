@@ -20,12 +20,12 @@ use crate::campaign::sweep::Named;
 use crate::campaign::system::AnySystem;
 use crate::campaign::verdict::Failure;
 use crate::disk::Volume;
-use crate::plan::{Operation, Plan};
+use crate::plan::{Client, Operation, Plan};
 use crate::run::clients::log_order::{LogJudge, Placed, Wrong};
 use crate::run::settings::SettingsError;
 use crate::run::subject::{Ask, Subject};
 use crate::scenario::choices::Own;
-use crate::scenario::{Invalid, ScenarioError, Source};
+use crate::scenario::{Invalid, Path, ScenarioError, Source};
 
 pub(super) struct OwnSystem {
     name: String,
@@ -54,12 +54,14 @@ impl AnySystem for OwnSystem {
         // That client does not tell the session of a command, so a command without an answer could not be found in the log.
         plan.engine.cluster_clients = false;
         plan.engine.database = self.code.has_files();
-        self.operations.fill(&mut plan, &named.scenario.disk.choices.own.weights, &*self.code, &Guard::new(&self.name));
+        if named.scenario.script().is_none() {
+            self.operations.fill(&mut plan, &named.scenario.disk.choices.own.weights, &*self.code, &Guard::new(&self.name));
+        }
         plan
     }
 
-    fn admit(&self, plan: &Plan) -> Result<(), Invalid> {
-        operations::admit(plan, &*self.code, &self.name)
+    fn admit(&self, clients: &[Client], path: &Path) -> Result<(), Invalid> {
+        operations::admit(clients, path, &*self.code, &self.name)
     }
 
     fn judge(&self, plan: Arc<Plan>, how: How, _: &dyn Fn(&Judged)) -> Result<Ran, SettingsError> {

@@ -1,6 +1,7 @@
 //! The tests of a user's target: one for each scenario, and one for each record in `seeds/`.
 //!
 //! `SQUALL_SEEDS=N` sets the number of seeds of a scenario, and `SQUALL_SEED=B` the first one, which is drawn otherwise.
+//! `SQUALL_SHRINK=N` is the option `--shrink` of a campaign.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -12,6 +13,8 @@ use squall_ctl::shell;
 use crate::campaign::panics;
 use crate::campaign::single::{How, Judged};
 use crate::campaign::sweep::{Job, Listener, RUNS_FOR_MARKS, Sums, Sweep, Tally, Untried};
+use crate::cli::aftermath::{self, Aftermath};
+use crate::cli::failures::replay_command;
 use crate::cli::program::program;
 use crate::cli::{failures, run, summary};
 use crate::scenario::Source;
@@ -41,8 +44,9 @@ fn trials() -> Result<Vec<Trial>, String> {
     if !(1..=1_000_000).contains(&count) {
         return Err(format!("SQUALL_SEEDS: found {count}, expected 1 to 1000000"));
     }
+    let shrink = number("SQUALL_SHRINK")?.map_or(aftermath::SHRINK, |millions| u32::try_from(millions).unwrap_or(u32::MAX));
     let sources = (program().scenarios)().map_err(|error| error.to_string())?;
-    let of_scenario = |source: Source| Trial::test(source.name.clone(), move || scenario(&source, base, count));
+    let of_scenario = |source: Source| Trial::test(source.name.clone(), move || scenario(&source, base, count, shrink));
     let records = replay::files(Path::new(failures::OUT)).map_err(|error| format!("{}: {error}", failures::OUT))?;
     // Several test targets share the folder. A file that names no system, or cannot be read, fails in each of them.
     let is_ours = |path: &PathBuf| {
@@ -67,7 +71,7 @@ impl Listener for FailFast {
     }
 }
 
-fn scenario(source: &Source, base: u64, count: u64) -> Result<(), Failed> {
+fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<(), Failed> {
     let system = program().system();
     let named = [system.read(source)?];
     let jobs = Vec::from_iter((0..count).map(|n| Job { scenario: 0, seed: base.wrapping_add(n), twice: n == 0 }));
@@ -83,9 +87,18 @@ fn scenario(source: &Source, base: u64, count: u64) -> Result<(), Failed> {
     }
     if let Some(judged) = report.failed.first().map(|failed| &failed.judged) {
         let record = Record::of(judged, None).expect("the run has failed");
-        return Err(match failures::write(&record, Path::new(failures::OUT)) {
-            Ok(path) => format!("{}  recorded in {}", failures::describe(judged, &replay_command(&path)), path.display()),
-            Err(why) => format!("{}  NOT recorded: {why}", failures::describe(judged, &again(judged.plan.seed))),
+        let how = Some(How::default());
+        return Err(match failures::write(record, Path::new(failures::OUT)) {
+            Ok(path) => {
+                let (records, mut recorded) = (std::slice::from_ref(&path), None);
+                if !failures::hangs(judged) {
+                    Aftermath { shrink, report: None }.work(records, 1, |_, judged| recorded = Some(judged));
+                }
+                aftermath::print_in_ci(records);
+                let told = failures::describe_recorded(judged, recorded.as_ref(), how, &replay_command(&path));
+                format!("{told}  recorded in {}", path.display())
+            }
+            Err(why) => format!("{}  NOT recorded: {why}", failures::describe(judged, how, &again(judged.plan.seed))),
         }
         .into());
     }
@@ -105,12 +118,8 @@ fn regression(path: &Path) -> Result<(), Failed> {
     let judged = replay::replay_on(program().system(), &record)?.judged;
     match (&judged.failure, &record.status) {
         (Some(failure), Status::Open(_)) if failure.property.name() == record.property => Ok(()),
-        (Some(_), _) => Err(failures::describe(&judged, &replay_command(path)).into()),
+        (Some(_), _) => Err(failures::describe(&judged, Some(replay::how_of(&record)), &replay_command(path)).into()),
         (None, Status::Open(_)) => Err("found a run that passes, expected a failure: set the record's status to Fixed".into()),
         (None, Status::New | Status::Fixed) => Ok(()),
     }
-}
-
-fn replay_command(record: &Path) -> String {
-    format!("{} replay {}", shell::command(), shell::quoted(record))
 }

@@ -7,6 +7,7 @@ use squall_raft::process::Lane;
 
 use super::{Draw, Field, Link, Passage};
 use crate::entropy::v1::chance_ppm;
+use crate::scenario::Mishap;
 
 /// The longest time for which a payload waits until a link with a limited rate begins to pass it.
 const QUEUE_NS_MAX: u64 = 1_000_000_000;
@@ -34,10 +35,21 @@ pub struct KindWeather {
     pub loss_ppm: Option<u32>,
 }
 
+/// A fate that waits on a link for its message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Trap {
+    /// The kind of the message; any kind if absent.
+    pub(crate) kind: Option<String>,
+    /// The number of such messages that still pass.
+    pub(crate) skip: u64,
+    pub(crate) fate: Mishap,
+}
+
 /// The faults of a link, with the state that they need.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct InForce {
     faults: LinkFaults,
+    traps: Vec<Trap>,
     /// The time at which the link has passed all payloads so far, if its rate is limited.
     pub(super) free_at_ns: u64,
 }
@@ -60,10 +72,31 @@ impl Link {
     /// Replaces the faults for messages sent from now on. False if they stay the same.
     pub(crate) fn set_faults(&mut self, faults: LinkFaults) -> bool {
         let free_at_ns = if faults.bytes_per_second.is_some() { self.free_at_ns() } else { 0 };
-        let new = (faults != LinkFaults::default()).then(|| Box::new(InForce { faults, free_at_ns }));
-        let changed = self.faults.as_ref().map(|old| &old.faults) != new.as_ref().map(|new| &new.faults);
-        self.faults = new;
+        let InForce { faults: old, traps, .. } = self.faults.take().map(|own| *own).unwrap_or_default();
+        let changed = old != faults;
+        if faults != LinkFaults::default() || !traps.is_empty() {
+            self.faults = Some(Box::new(InForce { faults, traps, free_at_ns }));
+        }
         changed
+    }
+
+    pub(crate) fn add_trap(&mut self, trap: Trap) {
+        self.faults.get_or_insert_default().traps.push(trap);
+    }
+
+    pub(crate) fn clear_traps(&mut self) {
+        self.faults.iter_mut().for_each(|own| own.traps.clear());
+    }
+
+    /// Counts a message, and takes out the fates that have waited for it.
+    fn spring_traps(&mut self, kind: &str) -> Vec<Mishap> {
+        let Some(own) = &mut self.faults else { return Vec::new() };
+        let springs = |trap: &mut Trap| {
+            let (fits, is_due) = (trap.kind.as_ref().is_none_or(|wanted| wanted == kind), trap.skip == 0);
+            trap.skip = trap.skip.saturating_sub(fits.into());
+            fits && is_due
+        };
+        own.traps.extract_if(.., springs).map(|trap| trap.fate).collect()
     }
 
     /// The time at which the link has passed all payloads so far. 0 if its rate is not limited.
@@ -79,9 +112,19 @@ impl Link {
     #[inline(never)]
     pub(crate) fn send_with_faults(&mut self, now_ns: u64, message: Sent<'_>) -> (Passage, bool) {
         let (weather, last_due_ns) = (self.weather, self.last_due_ns);
-        let leaves_lane = self.set_weather_for(now_ns, message);
+        let mut leaves_lane = self.set_weather_for(now_ns, message);
         let mut passage = self.send(now_ns, message.lane);
         self.weather = weather;
+        for fate in self.spring_traps(message.kind) {
+            match fate {
+                _ if !passage.fate.arrives() => {}
+                Mishap::Lost => (passage.fate.lost, passage.fate.copy_delay_ns, self.last_due_ns) = (true, None, last_due_ns),
+                Mishap::Late(delay) => (passage.fate.delay_ns, leaves_lane) = (delay.low.0, true),
+                Mishap::Twice(delay) => passage.fate.copy_delay_ns = Some(delay.low.0),
+            }
+            passage.copy_due_ns = passage.fate.copy_delay_ns.map(|delay_ns| now_ns.saturating_add(delay_ns));
+            self.last_stray_ns = self.last_stray_ns.max(passage.copy_due_ns.unwrap_or(0));
+        }
         if leaves_lane && passage.fate.arrives() {
             // The lane does not wait for this message, and this message does not wait for the lane.
             self.last_due_ns = last_due_ns;

@@ -18,7 +18,7 @@ use squall_raft::process::Lane;
 
 use self::faults::InForce;
 pub(crate) use self::faults::Sent;
-pub use self::faults::{KindWeather, LinkFaults};
+pub use self::faults::{KindWeather, LinkFaults, Trap};
 use crate::entropy::v1::{between, chance_ppm, mix};
 
 const SLOT_NS: u64 = 1_000_000;
@@ -130,6 +130,11 @@ pub(crate) struct Link {
 impl Link {
     pub(crate) fn new(key: u64, weather: LinkWeather) -> Self {
         Self { key, weather, cuts: 0, slot: 0, ordinal: 0, last_due_ns: [0; 2], last_stray_ns: 0, lost_before: 0, faults: None }
+    }
+
+    /// Gives later messages other fates.
+    pub(crate) fn reseed(&mut self, key: u64) {
+        self.key ^= key;
     }
 
     pub(crate) fn weather(&self) -> LinkWeather {

@@ -4,9 +4,11 @@
 //! so no value can end the element that holds them. The program puts them on the page as text only. Names are made
 //! printable first, because control characters can turn text around in a browser as well as in a terminal.
 //!
-//! This module has the parts that all pages share. [`history`] draws the history of clients.
+//! This module has the parts that all pages share. [`history`] draws the history of clients, and `run` a failing run.
 
 pub mod history;
+#[cfg(feature = "cli")]
+pub(crate) mod run;
 
 use serde::Serialize;
 use squall_checkers::printable::printable;
@@ -70,7 +72,7 @@ fn escaped(text: &str) -> String {
 }
 
 /// Printable text of at most this many characters. Longer text loses its middle.
-fn cut(text: &str, characters_max: usize) -> String {
+pub(crate) fn cut(text: &str, characters_max: usize) -> String {
     let text = printable(text);
     let count = text.chars().count();
     if count <= characters_max {

@@ -14,7 +14,7 @@ use crate::scenario::check::PRIORITY_MAX;
 use crate::scenario::engine::Pick;
 use crate::scenario::fault::Fields;
 use crate::scenario::range::Bound;
-use crate::scenario::{self, Cut, Event, Family, MessageKind, Nanos, OpKind, Range, Scenario, Target, What, Whose};
+use crate::scenario::{self, Cut, Event, Family, MessageKind, Nanos, Range, Scenario, Target, What, Whose};
 
 impl Plan {
     /// Draws everything that a seed decides before the run.
@@ -293,10 +293,6 @@ fn one_of<T: Clone>(values: &[T], stream: &mut Stream) -> T {
 }
 
 impl Fields for Occurrences<'_> {
-    fn target(&mut self, _: Option<&'static str>, _: &mut Target) {}
-
-    fn ends(&mut self, _: &mut Target, _: &mut Target) {}
-
     fn cut(&mut self, _: Option<&'static str>, cut: &mut Cut) {
         match cut {
             Cut::Split { size, .. } => *size = Range::fixed(self.sampler.pick(&mut self.stream, *size)),
@@ -312,10 +308,6 @@ impl Fields for Occurrences<'_> {
         *spread = self.sampler.narrow(&mut self.stream, *spread);
     }
 
-    fn part(&mut self, _: &'static str, _: Range<u32>) {}
-
-    fn kinds(&mut self, _: &'static str, _: &[OpKind]) {}
-
     fn messages(&mut self, _: &'static str, kinds: &mut Vec<MessageKind>) {
         if kinds.is_empty() {
             let mut left: Vec<MessageKind> = MessageKind::all().collect();
@@ -325,6 +317,4 @@ impl Fields for Occurrences<'_> {
             }
         }
     }
-
-    fn rule(&mut self, _: bool, _: &'static str, _: &'static str) {}
 }

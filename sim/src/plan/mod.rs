@@ -6,6 +6,9 @@
 //! begins). Read next: [`draw`], then `text`.
 
 pub mod draw;
+#[cfg(feature = "cli")]
+mod export;
+pub(crate) mod short;
 pub(crate) mod text;
 pub mod validate;
 mod value;

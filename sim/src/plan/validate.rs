@@ -27,7 +27,7 @@ impl Plan {
             problems.require(names.insert(&fault.id), &id, found, "a name of its own for each fault");
             self.fault(&mut problems, n, fault);
         }
-        self.check_clients(&mut problems);
+        check_clients(&mut problems, &Path::new().field("clients"), &self.clients, self.engine.limits.command_bytes_max);
         problems.first()
     }
 
@@ -144,27 +144,26 @@ impl Plan {
             }
         }
     }
+}
 
-    fn check_clients(&self, p: &mut Problems) {
-        let path = Path::new().field("clients");
-        let most = GROUPS_MAX as u64 * GROUP_CLIENTS_MAX;
-        let count = self.clients.len() as u64;
-        p.require(count <= most, &path, format!("{count} clients"), format!("at most {most}"));
-        let mut bytes = 0_u64;
-        let mut ids = BTreeSet::new();
-        for (n, client) in self.clients.iter().enumerate() {
-            let here = path.item(n);
-            p.require(
-                ids.insert(client.id),
-                &here.field("id"),
-                format!("{} twice", client.id),
-                "a number of its own for each client",
-            );
-            check_client(p, &here, client, self.engine.limits.command_bytes_max);
-            bytes = client.operations.iter().fold(bytes, |sum, operation| sum.saturating_add(written(&operation.op)));
-        }
-        p.require(bytes <= WRITTEN_BYTES_MAX, &path, format!("{bytes} bytes to write"), format!("at most {WRITTEN_BYTES_MAX}"));
+pub(crate) fn check_clients(p: &mut Problems, path: &Path, clients: &[Client], command_bytes_max: u64) {
+    let most = GROUPS_MAX as u64 * GROUP_CLIENTS_MAX;
+    let count = clients.len() as u64;
+    p.require(count <= most, path, format!("{count} clients"), format!("at most {most}"));
+    let mut bytes = 0_u64;
+    let mut ids = BTreeSet::new();
+    for (n, client) in clients.iter().enumerate() {
+        let here = path.item(n);
+        p.require(
+            ids.insert(client.id),
+            &here.field("id"),
+            format!("{} twice", client.id),
+            "a number of its own for each client",
+        );
+        check_client(p, &here, client, command_bytes_max);
+        bytes = client.operations.iter().fold(bytes, |sum, operation| sum.saturating_add(written(&operation.op)));
     }
+    p.require(bytes <= WRITTEN_BYTES_MAX, path, format!("{bytes} bytes to write"), format!("at most {WRITTEN_BYTES_MAX}"));
 }
 
 fn check_client(p: &mut Problems, path: &Path, client: &Client, command_bytes_max: u64) {

@@ -13,6 +13,9 @@ use crate::scenario::{Kv, Load, Mix, Nanos, Range, Scenario};
 const GROUP_NUMBERS: u64 = 100;
 
 pub(super) fn clients(sampler: Sampler, scenario: &Scenario, command_bytes_max: u64) -> Vec<Client> {
+    if let Some(script) = scenario.script() {
+        return script.to_vec();
+    }
     let mut clients = Vec::new();
     for (group, first) in scenario.clients.iter().zip((0..).map(|n| n * GROUP_NUMBERS)) {
         let drawn = Group::draw(sampler, first, group, command_bytes_max);
@@ -25,7 +28,8 @@ pub(super) fn clients(sampler: Sampler, scenario: &Scenario, command_bytes_max: 
 /// Settings that the clients of a group share.
 struct Group {
     keys: u64,
-    load: Load,
+    pace: Pace,
+    think: Range<Nanos>,
     mix: Mix,
     value_bytes: Range<u64>,
     empty_ppm: u32,
@@ -41,17 +45,18 @@ struct Group {
 impl Group {
     fn draw(sampler: Sampler, first: u64, group: &Kv, command_bytes_max: u64) -> Self {
         let name = |field: &str| format!("clients {first} {field}");
-        let load = match group.load {
-            Load::Closed { think } => Load::Closed { think: sampler.spread(&name("think"), think) },
-            Load::Rate { per_second } => Load::Rate { per_second: Range::fixed(sampler.setting(&name("rate"), per_second)) },
-            Load::Window { size, think } => Load::Window {
-                size: Range::fixed(sampler.setting(&name("window"), size)),
-                think: sampler.spread(&name("think"), think),
-            },
+        let (pace, think) = match group.load {
+            Load::Closed { think } => (Pace::AfterOutcome, sampler.spread(&name("think"), think)),
+            Load::Rate { per_second } => (Pace::AfterDue, gaps(sampler.setting(&name("rate"), per_second))),
+            Load::Window { size, think } => {
+                (Pace::Window(sampler.setting(&name("window"), size)), sampler.spread(&name("think"), think))
+            }
+            Load::Script(_) => unreachable!("a script is not drawn"),
         };
         Self {
             keys: sampler.setting(&name("keys"), group.keys),
-            load,
+            pace,
+            think,
             mix: swarm_mix(sampler, &name("mix"), group.mix),
             value_bytes: sampler.spread(&name("value_bytes"), group.value_bytes),
             empty_ppm: sampler.setting(&name("empty"), group.empty_ppm),
@@ -66,11 +71,7 @@ impl Group {
 
     fn client(&self, sampler: Sampler, id: u64, safety: Nanos) -> Client {
         let mut stream = sampler.entropy.stream(Owner::Client, id);
-        let (pace, at_a_time) = match self.load {
-            Load::Closed { .. } => (Pace::AfterOutcome, 1),
-            Load::Rate { .. } => (Pace::AfterDue, 1),
-            Load::Window { size, .. } => (Pace::Window(size.low), size.low),
-        };
+        let (pace, at_a_time) = (self.pace, if let Pace::Window(size) = self.pace { size } else { 1 });
         let enough_ns = safety.0.saturating_mul(at_a_time);
         let mut operations = Vec::new();
         let mut elapsed = 0_u64;
@@ -86,10 +87,7 @@ impl Group {
     fn operation(&self, sampler: Sampler, stream: &mut Stream, id: u64, n: u64) -> Operation {
         // Draws are uniform even in a swarm, because the swarm has already chosen the ranges.
         let even = Sampler { swarm: false, ..sampler };
-        let think = match self.load {
-            Load::Closed { think } | Load::Window { think, .. } => even.pick(stream, think),
-            Load::Rate { per_second } => even.pick(stream, gaps(per_second.low)),
-        };
+        let think = even.pick(stream, self.think);
         let key = stream.between(1, self.keys);
         let value = |stream: &mut Stream| {
             if self.empty_ppm > 0 && stream.chance_ppm(self.empty_ppm) {

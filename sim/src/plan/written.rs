@@ -20,7 +20,7 @@ pub(crate) fn has_hash(text: &Text<'_>, path: &Path, hash: u64) -> bool {
 }
 
 /// The hash of a plan's text.
-pub(super) fn by_blocks(text: &[u8]) -> u64 {
+pub(crate) fn by_blocks(text: &[u8]) -> u64 {
     let mut fold = Fold::new();
     fold.bytes(text);
     fold.value()

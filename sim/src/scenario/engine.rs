@@ -9,6 +9,7 @@ use squall_raft::config::{Config, PIECE_BYTES_MAX};
 use super::check::{self, BATCH_REQUESTS_MAX, PEER_MESSAGES_MAX, PRIORITY_MAX};
 use super::nanos::Nanos;
 use super::range::{Bound, Range, given};
+use crate::plan::short::changes;
 
 /// Draws settings by their names.
 pub(crate) trait Pick {
@@ -74,6 +75,8 @@ macro_rules! settings {
             /// Upper bounds.
             pub limits: DrawnLimits,
         }
+
+        changes!(EngineChanges of DrawnEngine { $($name: $drawn,)* } and limits: LimitChanges);
 
         impl Engine {
             /// Each field with the values that `Anything` gives it, as they are written in a scenario.
@@ -557,6 +560,8 @@ macro_rules! limits {
         pub struct LimitsOf<T> {
             $($(#[$doc])* pub $field: T,)*
         }
+
+        changes!(LimitChanges of DrawnLimits { $($field: u64,)* });
 
         /// The engine's defaults.
         impl Default for LimitsOf<Range<u64>> {

@@ -194,6 +194,7 @@ fn operations(kv: &Kv, scenario: &Scenario) -> u64 {
     let own = middle(scenario.network.latency).saturating_mul(4).saturating_add(middle(scenario.disk.fsync).saturating_mul(2));
     let each = match kv.load {
         Load::Closed { think } => middle(think).saturating_add(own),
+        Load::Script(_) => own,
         Load::Rate { per_second } => (1_000_000_000 / per_second.low.max(1)).max(own),
         Load::Window { size, think } => middle(think).saturating_add(own) / size.low.max(1),
     };

@@ -12,6 +12,8 @@ use super::marks::Mark;
 use super::nanos::Nanos;
 use super::property::Property;
 use super::range::{Range, given};
+use crate::plan::Client;
+use crate::plan::short::{read_clients, write_clients};
 
 /// A cluster, its clients and its faults.
 ///
@@ -62,6 +64,13 @@ pub struct Scenario {
     /// The expected end of the runs.
     #[serde(default)]
     pub expect: Expect,
+}
+
+impl Scenario {
+    /// The clients, if the file spells out their operations.
+    pub(crate) fn script(&self) -> Option<&[Client]> {
+        self.clients.iter().find_map(|group| if let Load::Script(clients) = &group.load { Some(&**clients) } else { None })
+    }
 }
 
 const fn settle_default() -> u64 {
@@ -136,6 +145,8 @@ pub enum Load {
         /// The time between an outcome and the next request.
         think: Range<Nanos>,
     },
+    /// Exactly these clients and operations, as a record has them. The group must be the only one, and have no other field.
+    Script(#[serde(serialize_with = "write_clients", deserialize_with = "read_clients")] Vec<Client>),
 }
 
 impl Default for Load {

@@ -9,6 +9,7 @@ use super::fault::{Target, When};
 use super::nanos::Nanos;
 use super::path::{Path, Problems};
 use super::schema::{Clock, Disk, Expect, Fault, Kv, Load, Network, Scenario, Whose};
+use crate::plan::validate::check_clients;
 
 /// The most clients of a group.
 pub const GROUP_CLIENTS_MAX: u64 = 64;
@@ -92,6 +93,13 @@ fn clients(p: &mut Problems, scenario: &Scenario) {
     if !p.require((1..=GROUPS_MAX).contains(&groups), &path, format!("{groups} groups"), expected) {
         return;
     }
+    if let Some(script) = scenario.script() {
+        let is_alone = groups == 1 && Kv { load: Load::default(), ..scenario.clients[0].clone() } == Kv::default();
+        p.require(is_alone, &path, "a script beside other groups or fields", "only `Kv(load: Script([..]))`");
+        let path = path.item(0).field("load").item(0);
+        p.require(!script.is_empty(), &path, "no client", "at least one");
+        return check_clients(p, &path, script, scenario.engine.limits.command_bytes_max.low);
+    }
     let mut bytes = 0_u64;
     for (n, group) in scenario.clients.iter().enumerate() {
         kv(p, &path.item(n), group, scenario);
@@ -119,6 +127,7 @@ fn kv(p: &mut Problems, path: &Path, group: &Kv, scenario: &Scenario) {
 
 fn load(p: &mut Problems, path: &Path, load: &Load, safety: Nanos) {
     match load {
+        Load::Script(_) => {}
         Load::Closed { think } => {
             check::range(p, &path.field("think"), *think, Nanos(0), safety);
         }
@@ -153,6 +162,7 @@ fn mix(p: &mut Problems, path: &Path, group: &Kv) {
 /// value.
 fn bytes_at_most(group: &Kv, scenario: &Scenario) -> u64 {
     let each_ns = match group.load {
+        Load::Script(_) => return 0,
         Load::Closed { think } => think.low.0.saturating_add(2_000_000),
         Load::Rate { per_second } => 1_000_000_000 / per_second.high.max(1),
         Load::Window { size, think } => think.low.0.saturating_add(2_000_000) / size.high.max(1),

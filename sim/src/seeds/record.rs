@@ -7,6 +7,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use squall_checkers::printable::printable;
 use squall_raft::hash_encoding::Sink as _;
 
 use super::FINGERPRINT;
@@ -14,6 +15,7 @@ use super::folder::write_whole;
 use crate::arena::ArenaKind;
 use crate::campaign::single::Judged;
 use crate::entropy::v1::Fold;
+use crate::plan::short::{ShortPlan, unless_default};
 use crate::plan::text::{field, line, list};
 use crate::plan::written;
 use crate::plan::{Op, Plan};
@@ -22,8 +24,8 @@ use crate::scenario::error::{parse_ron, read_file, without_bom};
 use crate::scenario::text::{Text, blanked};
 use crate::scenario::{Invalid, Mark, Path as FieldPath, ScenarioError};
 
-/// The format that this build writes. Older formats are upgraded when they are read.
-pub const FORMAT: u32 = 1;
+/// The format that this build writes. It leaves out all that is calm or empty, which format 1 spells out.
+pub const FORMAT: u32 = 2;
 
 /// The field of a file that names a user's system. It is no field of [`Record`], which cannot grow.
 const SYSTEM: &str = "system";
@@ -76,6 +78,54 @@ pub struct Record {
     pub tape: Vec<Line>,
 }
 
+/// A file of format 2.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields, rename = "Record")]
+struct ShortRecord {
+    format: u32,
+    status: Status,
+    arena: String,
+    #[serde(default)]
+    bug: Option<String>,
+    property: String,
+    message: String,
+    trace_hash: String,
+    fingerprint: String,
+    /// The hash of the plan's short text, which later settings do not change.
+    plan_hash: String,
+    #[serde(default)]
+    marks: Vec<Mark>,
+    #[serde(default)]
+    tape_dropped: u64,
+    plan: ShortPlan,
+    #[serde(default)]
+    tape: Vec<Line>,
+}
+
+impl ShortRecord {
+    fn into_record(self) -> Result<Record, Invalid> {
+        let Self { format, status, arena, bug, property, message, trace_hash, fingerprint, marks, tape_dropped, tape, .. } = self;
+        let plan = self.plan.into_plan().map_err(|invalid| invalid.within("plan"))?;
+        let is_as_recorded = self.plan_hash == hex(written::by_blocks(plan.to_short_ron().as_bytes()));
+        let plan_hash = if is_as_recorded { hex(plan.content_hash()) } else { self.plan_hash };
+        Ok(Record {
+            format,
+            status,
+            arena,
+            bug,
+            property,
+            message,
+            trace_hash,
+            fingerprint,
+            plan_hash,
+            marks,
+            tape_dropped,
+            plan,
+            tape,
+        })
+    }
+}
+
 #[derive(Deserialize)]
 struct FormatOnly {
     format: u32,
@@ -83,7 +133,7 @@ struct FormatOnly {
 
 /// Refuses a file of a newer build. Its other fields may be unknown here, so this comes first.
 pub(crate) fn check_format(file: &str, text: &str, newest: u32, what: &str) -> Result<(), ScenarioError> {
-    match ron::from_str(text) {
+    match ron::from_str(without_bom(text)) {
         Ok(FormatOnly { format }) if !(1..=newest).contains(&format) => {
             let path = FieldPath::new().field("format");
             let expected = format!("a format from 1 to {newest}: {what} is of a newer build");
@@ -157,7 +207,12 @@ impl Record {
     pub(crate) fn parse_of(system: Option<&str>, file: &str, text: &str) -> Result<Self, ScenarioError> {
         check_format(file, text, FORMAT, "this record")?;
         let (named, rest) = split_system(text).unzip();
-        let mut record: Self = parse_ron(file, rest.as_deref().unwrap_or(text), "a seed record")?;
+        let (rest, scanned) = (rest.as_deref().unwrap_or(text), Text::new(without_bom(text)));
+        let locate = |invalid| ScenarioError::locate(file, text, &invalid);
+        let mut record: Self = match scanned.value(&FieldPath::new().field("format"))[..] {
+            [(_, format)] if ron::from_str(format) == Ok(1) => parse_ron(file, rest, "a seed record")?,
+            _ => parse_ron::<ShortRecord>(file, rest, "a seed record")?.into_record().map_err(locate)?,
+        };
         if named.as_deref() != system {
             let say =
                 |system: Option<&str>| system.map_or("Squall's key-value store".to_owned(), |name| format!("the system {name}"));
@@ -165,9 +220,9 @@ impl Record {
             let expected = format!("one of {}; only the program that wrote it can run it", say(system));
             return Err(ScenarioError::of_file(file, found, expected));
         }
-        record.validate(system.is_some()).map_err(|invalid| ScenarioError::locate(file, text, &invalid))?;
+        record.validate(system.is_some()).map_err(locate)?;
         let recorded = u64::from_str_radix(&record.plan_hash, 16).unwrap_or_default();
-        if written::has_hash(&Text::new(text), &FieldPath::new().field("plan"), recorded) {
+        if record.format == 1 && written::has_hash(&scanned, &FieldPath::new().field("plan"), recorded) {
             // The plan is the same, but an earlier release wrote it in other words.
             record.plan_hash = hex(record.plan.content_hash());
         }
@@ -203,12 +258,14 @@ impl Record {
     /// The text of the file.
     #[must_use]
     pub fn to_ron(&self) -> String {
-        self.to_ron_of(None)
+        self.to_ron_of(None, &[])
     }
 
-    /// As [`Self::to_ron`], with the name of a user's system.
-    pub(crate) fn to_ron_of(&self, system: Option<&str>) -> String {
-        let mut out = format!("// {}: {}\n(\n", self.property, self.message.replace(['\n', '\r'], " "));
+    /// As [`Self::to_ron`], with the name of a user's system, and more lines of comments.
+    pub(crate) fn to_ron_of(&self, system: Option<&str>, comments: &[String]) -> String {
+        let title = format!("{}: {}", self.property, self.message.replace(['\n', '\r'], " "));
+        let mut out = String::from_iter([&title].into_iter().chain(comments).map(|line| format!("// {}\n", printable(line))));
+        out.push_str("(\n");
         field(&mut out, "format", &self.format);
         if let Some(system) = system {
             field(&mut out, SYSTEM, &system);
@@ -222,10 +279,14 @@ impl Record {
         field(&mut out, "message", &self.message);
         field(&mut out, "trace_hash", &self.trace_hash);
         field(&mut out, "fingerprint", &self.fingerprint);
-        field(&mut out, "plan_hash", &self.plan_hash);
-        field(&mut out, "marks", &self.marks);
-        field(&mut out, "tape_dropped", &self.tape_dropped);
-        let _ = writeln!(out, "    plan: {},", self.plan.to_ron().trim_end().replace('\n', "\n    "));
+        let plan = if self.format == 1 { self.plan.to_ron() } else { self.plan.to_short_ron() };
+        let plan_hash = if self.is_edited() { self.plan_hash.clone() } else { hex(written::by_blocks(plan.as_bytes())) };
+        field(&mut out, "plan_hash", &plan_hash);
+        if self.format == 1 || !self.marks.is_empty() {
+            field(&mut out, "marks", &self.marks);
+        }
+        unless_default(&mut out, "tape_dropped", &self.tape_dropped);
+        let _ = writeln!(out, "    plan: {},", plan.trim_end().replace('\n', "\n    "));
         list(&mut out, "tape", &self.tape);
         out.push_str(")\n");
         out
@@ -270,7 +331,7 @@ impl Record {
             path = folder.join(format!("{}-{number}.ron", name.trim_end_matches(".ron")));
         }
         let partial = folder.join(format!(".{}.partial-{:016x}", self.file_name(), self.plan.seed));
-        write_whole(&path, &partial, &self.to_ron_of(system))?;
+        write_whole(&path, &partial, &self.to_ron_of(system, &[]))?;
         Ok(path)
     }
 }

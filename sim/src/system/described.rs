@@ -4,6 +4,7 @@
 
 use std::fmt;
 
+use squall_raft::observation::RoleKind;
 use squall_raft::process::Process;
 use squall_raft::types::{LocalTime, NodeId};
 
@@ -63,6 +64,31 @@ pub enum Reported {
     Committed(u64),
 }
 
+/// The meaning of an observation for the story of a run and for its picture. Numbers are a term or an index, or both in that order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Gist {
+    /// The node has another role.
+    Role(RoleKind, u64),
+    /// The node has a higher term, and keeps its role.
+    Term(u64),
+    /// The node has read its disk. It has a term, and a log that ends with an entry.
+    Recovered(u64, (u64, u64)),
+    /// The log ends with this new entry.
+    Appended(u64, u64),
+    /// The log has lost all entries behind this index.
+    Truncated(u64),
+    /// The log has dropped the entries up to this index.
+    Purged(u64),
+    /// A snapshot up to this entry has replaced the log.
+    Replaced(u64, u64),
+    /// The commit index has risen.
+    Committed(u64),
+    /// Anything else that is rare.
+    Rare,
+    /// Anything else that happens all the time.
+    Routine,
+}
+
 /// A process whose events can be shown.
 #[expect(unused_variables, reason = "the names of a hook's arguments describe them")]
 pub trait Described: Process {
@@ -77,6 +103,9 @@ pub trait Described: Process {
 
     /// An observation in words, as a sentence without its subject.
     fn observation(observation: &Self::Observation) -> impl fmt::Display;
+
+    /// The meaning of an observation.
+    fn gist(observation: &Self::Observation) -> Gist;
 
     /// The size of a message on a link with a limited rate.
     fn payload_bytes(message: &Self::Message) -> u64;

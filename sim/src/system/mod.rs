@@ -22,7 +22,7 @@ use squall_raft::types::NodeId;
 
 pub use self::caller::{Asked, Begin, Caller, Next, Turn};
 pub(crate) use self::check::{At, Check, check_of, checks, found_by};
-pub use self::described::{Described, Meaning, Question, Reported, View, Waits};
+pub use self::described::{Described, Gist, Meaning, Question, Reported, View, Waits};
 use crate::arena::{Arena, ArenaKind};
 use crate::campaign::crashpoints::Facts;
 use crate::campaign::single::How;
@@ -49,6 +49,13 @@ pub type WrongAnswer = (Box<Violation>, Option<u64>);
 
 /// Adds the events of a run to the facts of a walk over crash points.
 pub type Survey<P> = Box<dyn FnMut(&WorldEvent<'_, P>, &mut Facts)>;
+
+/// An operation in a model's words, behind its key.
+pub(crate) fn words_of<M: Model>(model: &M, input: &M::Input, output: Option<&M::Output>) -> String {
+    let (key, what) = (model.describe_key(&model.partition_key(input)), model.describe(input, output));
+    let what = what.trim_end_matches(" -> unknown");
+    if key.is_empty() { what.to_owned() } else { format!("{key} {what}") }
+}
 
 /// The observer that belongs to a run. It keeps the run's [`Sight`] up to date, and holds the system's checks.
 pub trait Judging<P: Process>: Observer<P> + Clone {
@@ -111,6 +118,9 @@ pub trait System: Clone + Send + 'static {
 
     /// The model with which the clients' history is searched. `None` if [`Self::judge_history`] needs no search.
     fn spec(&self) -> Option<Self::Spec>;
+
+    /// An operation in words, with its answer if there is one.
+    fn operation_words(&self, input: &<Self::Spec as Model>::Input, output: Option<&<Self::Spec as Model>::Output>) -> String;
 
     /// Judges the clients' history so far.
     fn judge_history<A: Arena<Self::Process>>(run: &Run<Self, A>) -> Option<WrongAnswer> {

@@ -17,7 +17,7 @@ use crate::clock::{Clock, RATE_PPM_MAX, RATE_PPM_MIN};
 use crate::disk::{Disk, DiskFault, DiskWeather, FaultOutcome};
 use crate::entropy::v1::{between, mix};
 use crate::events::What;
-use crate::network::{LinkWeather, Passage};
+use crate::network::{Link, LinkWeather, Passage};
 
 /// The range of a boot's first clock time. It is drawn per boot, so that a time of one boot has no meaning in another.
 pub(crate) const CLOCK_ORIGIN_NS: (u64, u64) = (1_000_000_000, 1 << 44);
@@ -153,6 +153,7 @@ impl<P: Process> World<P> {
     /// Shortens delays that reach beyond a time. Connections that would still carry messages or requests after it are
     /// reset. A disk operation that would end after it is rescheduled as if it began now.
     pub fn cut_short(&mut self, until_ns: u64, observer: &mut impl Observer<P>) {
+        self.links.iter_mut().for_each(Link::clear_traps);
         let count = self.nodes.len();
         for at in 0..count {
             for other in at + 1..count {

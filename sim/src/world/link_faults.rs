@@ -10,7 +10,7 @@ use super::effects::index;
 use super::event::{Observer, WorldEvent};
 use super::node::{Packet, sending};
 use crate::events::What;
-use crate::network::{LinkFaults, Passage, Sent};
+use crate::network::{LinkFaults, Passage, Sent, Trap};
 
 /// A message whose bytes were changed on the way.
 #[derive(Clone, Copy, Debug)]
@@ -42,6 +42,13 @@ impl<P: Process> World<P> {
             link.reset(number);
         }
         true
+    }
+
+    /// Lets a fate wait on a directed link for its message. The trace shows it with that message.
+    pub(crate) fn add_trap(&mut self, from: NodeId, to: NodeId, trap: Trap) {
+        if let Some(at) = self.link_position(from, to) {
+            self.links[at].add_trap(trap);
+        }
     }
 
     /// Sends a message over a link with faults. A function of its own keeps the usual way short.

@@ -118,6 +118,15 @@ impl<P: Process> World<P> {
         }
     }
 
+    /// Makes all later draws of links, disks and boots from other entropy. A running process keeps the entropy of its boot.
+    pub(crate) fn reseed(&mut self, entropy: Entropy) {
+        let key = entropy.key(Owner::Link, 0);
+        let of_clients = self.client_links.iter_mut().flat_map(|links| [&mut links.to_node, &mut links.to_client]);
+        self.links.iter_mut().chain(of_clients).for_each(|link| link.reseed(key));
+        self.nodes.iter_mut().for_each(|node| node.device.key ^= key);
+        (self.boot_key, self.tie_key) = (entropy.key(Owner::Boot, 0), entropy.key(Owner::Tie, 0));
+    }
+
     /// Carries out the next event.
     pub fn step(&mut self, observer: &mut impl Observer<P>) -> Step<P::Reply> {
         while let Some(event) = self.queue.pop() {

@@ -19,6 +19,7 @@ mod orders;
 mod records;
 mod revive;
 mod run;
+mod shrinking;
 mod states;
 mod support;
 mod traces;

@@ -29,7 +29,7 @@ fn a_failure_is_recorded_and_replayed() {
     assert_eq!(failure["seed_file"].as_str(), Some(file.as_str()));
     assert_eq!(failure["replay"].as_str(), Some(format!("squall replay {file}").as_str()));
     let text = folder.read(&file);
-    for part in ["format: 1,", "status: New,", "arena: \"world\",", "property: \"expect\",", "plan_hash: ", "seed: 3,"] {
+    for part in ["format: 2,", "status: New,", "arena: \"world\",", "property: \"expect\",", "plan_hash: ", "seed: 3,"] {
         assert!(text.contains(part), "no {part} in {text}");
     }
     let replayed = folder.squall(&["replay", &file, "--json"]);
@@ -130,7 +130,7 @@ fn another_hash_than_the_recorded_one_is_nondeterminism() {
 #[test]
 fn a_record_that_is_damaged_newer_or_inconsistent_is_refused() {
     let (folder, file, _) = recorded("refused");
-    let text = folder.read(&file);
+    let text = String::from_iter(folder.read(&file).split_inclusive('\n').filter(|line| !line.starts_with("//")));
     let replaced = |from: &str, to: &str| {
         assert!(text.contains(from), "{from} in {text}");
         text.replacen(from, to, 1)
@@ -138,8 +138,8 @@ fn a_record_that_is_damaged_newer_or_inconsistent_is_refused() {
     let cases = [
         ("truncated", text[..text.len() / 2].to_owned(), ", expected "),
         ("truncated early", text[..text.find("property").unwrap()].to_owned(), "found the end of the file, expected"),
-        ("newer", replaced("format: 1,", "format: 2,"), "found `format` 2, expected a format from 1 to 1"),
-        ("newer and richer", replaced("format: 1,", "format: 7,\n    weather: Foggy([1, 2]),"), "found `format` 7, expected"),
+        ("newer", replaced("format: 2,", "format: 3,"), "found `format` 3, expected a format from 1 to 2"),
+        ("newer and richer", replaced("format: 2,", "format: 7,\n    weather: Foggy([1, 2]),"), "found `format` 7, expected"),
         ("field", replaced("arena:", "area:"), "found unknown field `area`, expected `arena`"),
         ("arena", replaced("\"world\"", "\"moon\""), "found `arena` \"moon\", expected \"world\" or \"madsim\""),
         ("property", replaced("property: \"expect\"", "property: \"luck\""), "found `property` \"luck\", expected the name"),

@@ -63,6 +63,10 @@ fn a_failure_is_recorded_replayed_and_a_regression_test_from_then_on() {
     has(&said, &["in Sum, `Add(3)` of client", "breaks the invariant \"a multiple of three\"", &again]);
     has(&package.run(broken, &format!("squall replay {record}"), 10), &["as recorded", "a multiple of three"]);
     has(&package.run(broken, "seeds", 101), &[&again]);
+    has(&said, &["shrunk to: 1 nodes", "begins `Add(3)`"]);
+    package.run(broken, &format!("squall report {record} --branches 2"), 0);
+    package.run(broken, &format!("squall scenario new short --from {record}"), 0);
+    package.run(broken, "squall replay short.ron --seed 1", 10);
     // The fix changes the trace, which is no nondeterminism.
     assert!(!package.run(fixed, &format!("squall replay {record}"), 0).contains("recorded"));
     has(&package.run(fixed, "", 0), &["2 passed"]);
@@ -140,8 +144,15 @@ const CRASHES: &str = r#"faults: [(when: At("100ms"), every: "120ms", lasts: "30
 
 fn a_protocol_that_loses_a_write_is_recorded_and_passes_once_it_is_fixed() {
     let package = Package::new("protocol", &format!(r#"{CRASHES} sometimes: ["recovered", "leader_power_lost"],"#));
-    has(&package.run(("lone", "memory"), "", 101), &["linearizability is violated", "check history: "]);
+    has(
+        &package.run(("lone", "memory"), "squall run --seed 1 --shrink 0", 10),
+        &["linearizability is violated", "check history: "],
+    );
     let replay = format!("squall replay {}", package.record());
+    has(
+        &package.run(("lone", "memory"), &format!("squall shrink {} --out short.ron", package.record()), 0),
+        &["1 faults, 2 operations"],
+    );
     let said = package.run(("lone", "memory"), &format!("{replay} --kind Ping --kind node --state-at 90ms"), 10);
     has(&said, &["as recorded", "n1 -> n2 Ping(", "n1 is leader of epoch 1", "n1 is Lone { store: Store({"]);
     package.run(LONE, &replay, 0);

@@ -66,6 +66,7 @@ fn status() -> impl Strategy<Value = Status> {
 
 prop_compose! {
     fn record()(
+        format in 1..=FORMAT,
         status in status(),
         bug in prop::option::of(text()),
         property in prop::sample::select(Property::ALL.to_vec()),
@@ -77,7 +78,7 @@ prop_compose! {
         tape in prop::collection::vec((any::<u64>(), decision()), 0..12),
     ) -> Record {
         Record {
-            format: FORMAT,
+            format,
             status,
             arena: arena.name().to_owned(),
             bug,
@@ -213,8 +214,8 @@ fn a_record_cut_anywhere_is_refused() {
 
 #[test]
 fn only_the_formats_that_are_known_are_read() {
-    let text = sample().to_ron();
-    for (format, good) in [("0", false), ("1", true), ("2", false), ("4294967295", false)] {
+    let text = Record { format: 1, ..sample() }.to_ron();
+    for (format, good) in [("0", false), ("1", true), ("3", false), ("4294967295", false)] {
         let read = Record::parse("record.ron", &text.replacen("format: 1,", &format!("format: {format},"), 1));
         assert_eq!(read.is_ok(), good, "{format}: {read:?}");
         if let Err(error) = read {
@@ -235,7 +236,7 @@ fn a_record_of_a_release_that_knew_fewer_fields_is_not_edited() {
         fold.bytes(plan.as_bytes());
         hex(fold.value())
     };
-    let (record, today) = (sample(), plan(7).to_ron());
+    let (record, today) = (Record { format: 1, ..sample() }, plan(7).to_ron());
     let later = ["pre_vote", "forward_proposals", "segment_bytes", "zero_ahead_bytes", "log_cache_bytes_max", "forwards_max"];
     let mut then = today.clone();
     for field in later {

@@ -34,6 +34,8 @@ pub(in crate::cli) struct Hunt {
     /// The folder for records of failures [default: seeds].
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
+    #[command(flatten)]
+    pub aftermath: crate::cli::aftermath::Aftermath,
     /// Keep the state of the hunt in this file. If the file exists, the hunt goes on from there.
     #[arg(long, value_name = "FILE")]
     pub state: Option<PathBuf>,

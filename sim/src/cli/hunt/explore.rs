@@ -63,6 +63,7 @@ struct ExplorerParts {
 impl Explorer {
     /// Prepares a hunt. Checks first that its files can be written.
     pub fn new(scenarios: Scenarios, state: HuntState, arguments: &Hunt) -> Result<Arc<Self>, Refused> {
+        arguments.aftermath.check()?;
         let failures = Failures::new(arguments.out.as_deref(), Recorded::OneOfCause)?.knowing(&state.records);
         let file = arguments.state.clone();
         if let Some(Err(why)) = file.as_ref().map(|file| write(&state, file)) {
@@ -178,7 +179,7 @@ impl Explorer {
     }
 
     /// Prints the summary, and the reasons for missing results. Returns the exit code.
-    fn end(&self, arguments: &Hunt, stopped: Option<Stopped>, refused: Option<String>) -> u8 {
+    fn end(&self, arguments: &Hunt, mut stopped: Option<Stopped>, refused: Option<String>) -> u8 {
         let mut parts = self.lock();
         let mut summary = HuntSummary::new(&parts.state);
         summary.stopped = stopped;
@@ -187,6 +188,9 @@ impl Explorer {
             let _ = output::json(&summary);
         }
         eprint!("{}", summary.describe());
+        if !self.failures.finish(Some(&arguments.aftermath).filter(|_| stopped != Some(Stopped::Interrupted)), self.workers) {
+            stopped = Some(Stopped::Interrupted);
+        }
         if let Some(stopped) = stopped {
             eprintln!("\n{}", stopped.describe());
         }

@@ -3,7 +3,7 @@
 //! Plain values only. Not here: the decisions ([`crate::run::faults`]), and carrying them out (`run::phases::safety`).
 
 use crate::disk::DiskFault;
-use crate::network::LinkFaults;
+use crate::network::{LinkFaults, Trap};
 use crate::plan::Network;
 use crate::scenario::{Nanos, Range};
 
@@ -59,6 +59,15 @@ pub enum Action {
         to: u64,
         /// The new faults.
         faults: LinkFaults,
+    },
+    /// Let a fate wait on a directed link for its message.
+    Trap {
+        /// The sender.
+        from: u64,
+        /// The receiver.
+        to: u64,
+        /// The message and its fate.
+        trap: Trap,
     },
     /// Set the duration of syncs on a disk, or stall the disk.
     Disk {

@@ -23,10 +23,12 @@ use self::links::Chosen;
 use self::waiting::Waiting;
 use crate::disk::DiskFault;
 use crate::entropy::{Entropy, Owner, Stream};
+use crate::network::Trap;
 use crate::plan::{Ends, Fault, Network, When};
 use crate::run::cluster::Cluster;
 use crate::run::faults::actions::{Action, Alarm, AlarmKind, Outputs, RotPlace, Slip};
 use crate::run::faults::targets::{Links, directed, links_of, resolve_many, settle};
+use crate::run::record::course::Struck;
 use crate::scenario::{Capability, Cut, Event, Family, Nanos, Range, Target, What};
 pub use crate::systems::squall::operator::rot;
 
@@ -52,6 +54,10 @@ pub struct Faults {
     met: BTreeMap<u32, u64>,
     /// Nodes that faults have given a name.
     names: BTreeMap<String, u64>,
+    /// The faults that have begun, in that order.
+    pub(crate) struck: Vec<Struck>,
+    /// True after [`Self::reseed`].
+    is_branch: bool,
 }
 
 /// The baseline: conditions that hold while no fault is in force.
@@ -151,6 +157,8 @@ impl Faults {
             flapped: BTreeSet::new(),
             met: BTreeMap::new(),
             names: BTreeMap::new(),
+            struck: Vec::new(),
+            is_branch: false,
         }
     }
 
@@ -166,6 +174,11 @@ impl Faults {
             }
         }
         self
+    }
+
+    /// Leaves the future to chance: each fault that has not begun happens with even odds, and draws its targets anew.
+    pub(crate) fn reseed(&mut self, entropy: Entropy) {
+        (self.entropy, self.is_branch) = (entropy, true);
     }
 
     /// Counts settings that have no effect in the arena.
@@ -321,7 +334,11 @@ impl Faults {
             return;
         }
         let mut stream = self.entropy.stream(Owner::Target, fault.key());
-        let mut what = self.met.get(&i).map_or_else(|| fault.what.clone(), |node| fault.what.met(*node));
+        if self.is_branch && stream.below(2) == 0 {
+            return;
+        }
+        let met = self.met.get(&i).copied();
+        let mut what = met.map_or_else(|| fault.what.clone(), |node| fault.what.met(node));
         what.replace_whole_targets(|who| settle(who, &mut self.names, cluster, &mut stream));
         let (hit, nodes) = self.strike((i, fault), &what, cluster, &mut stream, outputs);
         if nodes.is_empty() {
@@ -330,6 +347,8 @@ impl Faults {
         if fault.what.family() != Family::Operator {
             *self.took_effect.entry(fault.what.kind()).or_default() += 1;
         }
+        let (ends_ns, leader) = (if fault.what.is_instant() { now_ns } else { ends_ns }, cluster.leader());
+        self.struck.push(Struck { fault: i as usize, at_ns: now_ns, ends_ns, nodes: nodes.clone(), leader, met });
         outputs.began.push((i, nodes));
         if let Hit::Flapping { spans, .. } | Hit::Slowed { spans, .. } = &hit {
             let turn_ns = stream.between(spans.down.low.0, spans.down.high.0);
@@ -391,6 +410,12 @@ impl Faults {
                 let (links, nodes) = directed(from, to, cluster, stream);
                 let loss_ppm = loss_ppm.map(|rate| rate.low);
                 (Hit::Messages(links, Chosen { kinds: kinds.clone(), latency: *latency, loss_ppm }), nodes)
+            }
+            What::Message { from, to, kind, skip, fate } => {
+                let (links, nodes) = directed(from, to, cluster, stream);
+                let trap = Trap { kind: kind.clone(), skip: skip.low, fate: *fate };
+                outputs.actions.extend(links.into_iter().map(|(from, to)| Action::Trap { from, to, trap: trap.clone() }));
+                (Hit::Nothing, nodes)
             }
             What::Bandwidth { from, to, bytes_per_second } => {
                 let (links, nodes) = directed(from, to, cluster, stream);

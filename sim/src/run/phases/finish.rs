@@ -106,12 +106,12 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         let is_judged = self.options.checks && A::PROVIDES.contains(&Need::ClientHistory);
         let is_known = self.live.as_mut().is_some_and(|live| live.verdict() == Some(true));
         let (violation, wrong_at_ns) = (is_judged && !is_known).then(|| S::judge_history(self))??;
-        // A search at the end may stop long after the answer that is wrong.
-        self.wrong_at_ns = wrong_at_ns.filter(|_| self.system.spec().is_none());
+        self.wrong_at_ns = wrong_at_ns;
         Some(found_by(HISTORY, violation))
     }
 
-    fn close(&mut self) {
+    /// Ends all operations that are in flight. Their outcomes are unknown.
+    pub(crate) fn close_clients(&mut self) {
         let mut context = ClientContext {
             now_ns: self.arena.now(),
             open: false,
@@ -127,6 +127,10 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         for client in &mut self.clients {
             client.close(&mut context);
         }
+    }
+
+    fn close(&mut self) {
+        self.close_clients();
         let marks = &mut self.judge.sight_mut().marks;
         marks.finish();
         marks.hit_if(self.faults.has_flapped(), Mark::LinkFlapped);

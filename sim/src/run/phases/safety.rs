@@ -162,6 +162,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             Action::LinkFaults { from, to, ref faults } => {
                 arena.set_link_faults(NodeId(from), NodeId(to), faults.clone(), both);
             }
+            Action::Trap { from, to, ref trap } => arena.add_trap(NodeId(from), NodeId(to), trap.clone()),
             Action::Disk { node, fsync, stalled } => {
                 arena.set_disk_weather(NodeId(node), settings::disks(&self.plan, fsync, stalled), both);
             }

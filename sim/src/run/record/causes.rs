@@ -81,6 +81,12 @@ impl Because {
         Self { decision, release, is_earlier: last != Some(decision) }
     }
 
+    /// The number of the event that decided.
+    #[cfg(feature = "cli")]
+    pub const fn decision(self) -> u64 {
+        self.decision.event
+    }
+
     /// The causes, the decision first.
     pub fn evidence(self) -> impl Iterator<Item = Evidence> {
         std::iter::once(self.decision).chain(self.release).map(Evidence::from)

@@ -4,6 +4,7 @@
 //! Not here: records of failures, with their plans ([`crate::seeds`]).
 
 pub(crate) mod causes;
+pub(crate) mod course;
 pub(crate) mod state_at;
 pub mod tape;
 pub mod text;

@@ -46,6 +46,13 @@ impl Clients {
         self.any_line(at_ns, number, event).0
     }
 
+    /// An event in words, without its time and number.
+    pub(crate) fn words<P: Described>(&self, event: &WorldEvent<'_, P>) -> String {
+        let mut words = String::new();
+        let _ = describe(&mut words, event, self);
+        words
+    }
+
     fn any_line<P: Described>(
         &self,
         at_ns: u64,
@@ -65,9 +72,7 @@ impl Clients {
 
 /// An event in words, even if it has no line of its own.
 pub(crate) fn name_of<P: Described>(event: &WorldEvent<'_, P>) -> String {
-    let mut name = String::new();
-    let _ = describe(&mut name, event, &Clients::default());
-    name
+    Clients::default().words(event)
 }
 
 /// The importance of an event to a reader.
@@ -198,4 +203,47 @@ impl fmt::Display for DiskOpText<'_> {
             DiskOp::List => f.write_str("list"),
         }
     }
+}
+
+/// The nodes that an event is about, and its kind. A message is about both of its ends.
+#[cfg(feature = "cli")]
+pub(crate) fn about<P: Described>(event: &WorldEvent<'_, P>) -> ([Option<u64>; 2], &'static str) {
+    let (one, other, kind) = match event {
+        WorldEvent::Sent { from, to, message, .. }
+        | WorldEvent::Delivered { from, to, message, .. }
+        | WorldEvent::Dropped { from, to, message, .. } => (Some(from), Some(to), message.label().kind),
+        WorldEvent::DiskStarted { node, .. }
+        | WorldEvent::DiskDone { node, .. }
+        | WorldEvent::DiskTouched { node, .. }
+        | WorldEvent::DiskFaulted { node, .. }
+        | WorldEvent::DiskRelieved { node, .. }
+        | WorldEvent::DiskWeatherSet { node, .. } => (Some(node), None, "disk"),
+        WorldEvent::Requested { to: node, .. }
+        | WorldEvent::RequestDelivered { to: node, .. }
+        | WorldEvent::RequestDropped { to: node, .. }
+        | WorldEvent::Replied { from: node, .. }
+        | WorldEvent::RepliedToNobody { from: node, .. }
+        | WorldEvent::ReplyDelivered { from: node, .. }
+        | WorldEvent::ReplyDropped { from: node, .. }
+        | WorldEvent::ClientCutChanged { node, .. } => (Some(node), None, "client"),
+        WorldEvent::ClientWeatherSet { .. } => (None, None, "client"),
+        WorldEvent::Observed { node, .. } | WorldEvent::Held { node, .. } | WorldEvent::TimerFired { node, .. } => {
+            (Some(node), None, "node")
+        }
+        WorldEvent::Booted { node, .. }
+        | WorldEvent::Killed { node, .. }
+        | WorldEvent::PowerLost { node, .. }
+        | WorldEvent::Halted { node, .. }
+        | WorldEvent::Paused { node }
+        | WorldEvent::Resumed { node, .. }
+        | WorldEvent::Reconfigured { node }
+        | WorldEvent::ClockRateSet { node, .. }
+        | WorldEvent::ClockShifted { node, .. }
+        | WorldEvent::ClockOffsetSet { node, .. } => (Some(node), None, "fault"),
+        WorldEvent::CutChanged { from: one, to: other, .. }
+        | WorldEvent::LinkWeatherSet { from: one, to: other, .. }
+        | WorldEvent::ConnectionReset { one, other, .. } => (Some(one), Some(other), "fault"),
+        WorldEvent::WakeSet { .. } | WorldEvent::Woken { .. } => (None, None, "fault"),
+    };
+    ([one, other].map(|end| end.map(|node| node.0)), kind)
 }

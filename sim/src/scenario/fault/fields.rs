@@ -5,31 +5,32 @@ use crate::scenario::range::{Bound, Range};
 
 /// Visits the fields of a fault, to check them, to draw them, or to replace targets.
 ///
-/// A field without a name is the only one of its fault.
+/// A field without a name is the only one of its fault. A visitor skips the fields for which it has no function.
+#[expect(unused_variables, reason = "the names of the arguments describe them")]
 pub(crate) trait Fields {
     /// The target of the fault.
-    fn target(&mut self, name: Option<&'static str>, who: &mut Target);
+    fn target(&mut self, name: Option<&'static str>, who: &mut Target) {}
 
     /// Both ends of directed links, `from` and `to`.
-    fn ends(&mut self, from: &mut Target, to: &mut Target);
+    fn ends(&mut self, from: &mut Target, to: &mut Target) {}
 
     /// The links that are cut.
-    fn cut(&mut self, name: Option<&'static str>, cut: &mut Cut);
+    fn cut(&mut self, name: Option<&'static str>, cut: &mut Cut) {}
 
     /// A value within bounds that is drawn once.
-    fn value<T: Bound>(&mut self, name: &'static str, value: &mut Range<T>, bounds: (T, T));
+    fn value<T: Bound>(&mut self, name: &'static str, value: &mut Range<T>, bounds: (T, T)) {}
 
     /// A range within bounds, from which values are drawn while the fault lasts.
-    fn spread<T: Bound>(&mut self, name: &'static str, spread: &mut Range<T>, bounds: (T, T));
+    fn spread<T: Bound>(&mut self, name: &'static str, spread: &mut Range<T>, bounds: (T, T)) {}
 
     /// A part of a whole, from one millionth to another. It is not drawn.
-    fn part(&mut self, name: &'static str, part: Range<u32>);
+    fn part(&mut self, name: &'static str, part: Range<u32>) {}
 
     /// Kinds of operations without duplicates.
-    fn kinds(&mut self, name: &'static str, kinds: &[OpKind]);
+    fn kinds(&mut self, name: &'static str, kinds: &[OpKind]) {}
 
     /// Kinds of messages without duplicates. If there are none, they are drawn.
-    fn messages(&mut self, name: &'static str, kinds: &mut Vec<MessageKind>);
+    fn messages(&mut self, name: &'static str, kinds: &mut Vec<MessageKind>) {}
 
     /// An operator's order within this fault.
     fn order(&mut self, _name: &'static str, order: &mut What)
@@ -40,7 +41,7 @@ pub(crate) trait Fields {
     }
 
     /// Any other rule.
-    fn rule(&mut self, holds: bool, found: &'static str, expected: &'static str);
+    fn rule(&mut self, holds: bool, found: &'static str, expected: &'static str) {}
 }
 
 impl What {
@@ -88,16 +89,4 @@ impl<F: FnMut(&mut Target)> Fields for Targets<F> {
             Cut::Groups(_) => {}
         }
     }
-
-    fn value<T: Bound>(&mut self, _: &'static str, _: &mut Range<T>, _: (T, T)) {}
-
-    fn spread<T: Bound>(&mut self, _: &'static str, _: &mut Range<T>, _: (T, T)) {}
-
-    fn part(&mut self, _: &'static str, _: Range<u32>) {}
-
-    fn kinds(&mut self, _: &'static str, _: &[OpKind]) {}
-
-    fn messages(&mut self, _: &'static str, _: &mut Vec<MessageKind>) {}
-
-    fn rule(&mut self, _: bool, _: &'static str, _: &'static str) {}
 }

@@ -67,9 +67,24 @@ impl Visitor<'_> for MessageKindVisitor {
     }
 
     fn visit_str<E: de::Error>(self, name: &str) -> Result<MessageKind, E> {
-        MessageKind::from_name(name).ok_or_else(|| {
-            let hint = suggest(name, MessageKind::all().map(MessageKind::name));
-            E::invalid_value(Unexpected::Str(name), &format!("a kind of message: {}{hint}", names()).as_str())
-        })
+        MessageKind::from_name(name).ok_or_else(|| E::invalid_value(Unexpected::Str(name), &&*expected(name)))
     }
+}
+
+/// Checks that faults of single messages name kinds of our engine. A protocol may have any kinds.
+#[cfg(feature = "cli")]
+pub(crate) fn check_kinds<'a>(faults: impl Iterator<Item = &'a super::What>) -> Result<(), crate::scenario::Invalid> {
+    for (n, what) in faults.enumerate() {
+        if let super::What::Message { kind: Some(kind), .. } = what
+            && MessageKind::from_name(kind).is_none()
+        {
+            let path = crate::scenario::Path::new().field("faults").item(n).field("what").field("kind");
+            return Err(crate::scenario::Invalid { path, found: format!("{kind:?}"), expected: expected(kind) });
+        }
+    }
+    Ok(())
+}
+
+fn expected(found: &str) -> String {
+    format!("a kind of message: {}{}", names(), suggest(found, MessageKind::all().map(MessageKind::name)))
 }

@@ -9,6 +9,7 @@ mod disk;
 mod fields;
 mod general;
 mod message_kind;
+mod mishap;
 mod target;
 mod when;
 
@@ -18,6 +19,9 @@ pub use self::cut::Cut;
 pub use self::disk::{DiskFailure, OpKind};
 pub(crate) use self::fields::Fields;
 pub use self::message_kind::MessageKind;
+#[cfg(feature = "cli")]
+pub(crate) use self::message_kind::check_kinds;
+pub use self::mishap::Mishap;
 pub use self::target::Target;
 pub use self::when::{Event, When};
 use super::capability::Capability;
@@ -828,6 +832,40 @@ faults! {
             fields(v): {
                 v.target(Some("who"), who);
                 v.target(Some("voters"), voters);
+            },
+        }
+    }
+
+    /// A single message on each of some links is lost, late or repeated.
+    Message {
+        /// The senders.
+        from: Target,
+        /// The receivers.
+        to: Target,
+        /// The kind of the message, as traces name it; any kind if absent.
+        #[serde(default, skip_serializing_if = "Option::is_none", with = "given")]
+        kind: Option<String>,
+        /// The number of such messages that pass first.
+        #[serde(default, skip_serializing_if = "crate::plan::short::is_default")]
+        skip: Range<u64>,
+        /// Its fate.
+        fate: Mishap,
+    } = ["message"] in Network {
+        Self::Message { from, to, kind, skip, fate } => {
+            kind: "message",
+            is_instant: true,
+            is_in_atlas: false,
+            asks_for: [fate.asks_for()],
+            general: [
+                r#"Message(from: Met, to: Others, skip: (0, 3), fate: Late(("100ms", "3s")))"#,
+                r#"Message(from: Others, to: Met, skip: (0, 3), fate: Twice(("100ms", "3s")))"#,
+            ],
+            fields(v): {
+                v.ends(from, to);
+                v.value("skip", skip, (0, 1_000_000));
+                if let Mishap::Late(delay) | Mishap::Twice(delay) = fate {
+                    v.value("fate", delay, (Nanos(0), LATENCY_MAX));
+                }
             },
         }
     }

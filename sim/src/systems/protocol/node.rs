@@ -18,7 +18,7 @@ use super::journal::{Journal, Progress};
 use super::system::OwnProtocol;
 use super::{Id, Request};
 use crate::scenario::{Nanos, Range};
-use crate::system::{Described, View};
+use crate::system::{Described, Gist, View};
 
 /// The most characters of a message or a state in a line of text.
 const SHOWN_MAX: usize = 300;
@@ -183,6 +183,14 @@ impl Described for Host {
             Report::Started(records) => format!("has read {records} records"),
             Report::Role(role, epoch) => format!("is {role} of epoch {epoch}"),
             Report::Mark(name) => format!("reaches the mark {name}"),
+        }
+    }
+
+    fn gist(report: &Report) -> Gist {
+        match *report {
+            Report::Started(_) => Gist::Recovered(0, (0, 0)),
+            Report::Role(role, epoch) => Gist::Role(role, epoch),
+            Report::Mark(_) => Gist::Rare,
         }
     }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use squall_checkers::format::jsonl;
 use squall_checkers::history::{History, Outcome};
-use squall_checkers::model::kv::{Input, Kv};
+use squall_checkers::model::kv::{Input, Kv, Output};
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::membership::Configuration;
 use squall_raft::types::NodeId;
@@ -24,7 +24,7 @@ use crate::run::settings::{self, SettingsError};
 use crate::run::sight::Sight;
 use crate::run::{Parts, Run};
 use crate::scenario::{Nanos, What};
-use crate::system::{Judging, Standing, System, Watcher};
+use crate::system::{Judging, Standing, System, Watcher, words_of};
 use crate::world::{Observer, WorldEvent};
 
 /// The faults that no protocol meets. They need our engine's messages, files or operators, or damage that a journal cannot survive.
@@ -130,6 +130,10 @@ impl System for OwnProtocol {
 
     fn spec(&self) -> Option<Kv> {
         Some(Kv)
+    }
+
+    fn operation_words(&self, input: &Input, output: Option<&Output>) -> String {
+        words_of(&Kv, input, output)
     }
 
     fn history_text<A: Arena<Host>>(run: &Run<Self, A>) -> Option<String> {

@@ -37,6 +37,7 @@ pub(crate) mod words;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use squall_checkers::model::Model;
 use squall_checkers::recoverability::GaveUp;
 use squall_raft::config::Config;
 use squall_raft::membership::Configuration;
@@ -61,7 +62,7 @@ use crate::run::clients::ClientAction;
 use crate::run::faults::actions::Action;
 use crate::run::settings::SettingsError;
 use crate::run::{Options, Parts, Run};
-use crate::system::{At, InArena, Standing, Survey, System, Watcher, WrongAnswer};
+use crate::system::{At, InArena, Standing, Survey, System, Watcher, WrongAnswer, words_of};
 use crate::world::{Observer, World};
 
 /// The kind of the alarm at which the operator looks after a node that has lost its disk. Traces contain it.
@@ -212,6 +213,10 @@ impl<S: Subject> System for S {
 
     fn spec(&self) -> Option<S::Model> {
         self.log_judge().is_none().then(|| self.model())
+    }
+
+    fn operation_words(&self, input: &<S::Model as Model>::Input, output: Option<&<S::Model as Model>::Output>) -> String {
+        words_of(&self.model(), input, output)
     }
 
     fn judge_history<A: Arena<Self::Process>>(run: &Run<S, A>) -> Option<WrongAnswer> {

@@ -9,12 +9,12 @@ use squall_raft::applier::StateMachine;
 use squall_raft::message::{Body, Message};
 use squall_raft::node::Node;
 use squall_raft::node::request::{Reply, Request};
-use squall_raft::observation::Observation;
+use squall_raft::observation::{Audience, Observation};
 use squall_raft::process::Label as _;
 use squall_raft::types::{LocalTime, NodeId};
 
 use crate::run::text::{Clients, name_of};
-use crate::system::{Described, Meaning, Question, Reported, View, Waits};
+use crate::system::{Described, Gist, Meaning, Question, Reported, View, Waits};
 use crate::world::WorldEvent;
 
 /// The most bytes of a payload that are shown.
@@ -35,6 +35,22 @@ impl<M: StateMachine> Described for Node<M> {
 
     fn observation(observation: &Observation) -> impl fmt::Display {
         observation
+    }
+
+    fn gist(observation: &Observation) -> Gist {
+        match *observation {
+            Observation::RoleChanged { term, role } => Gist::Role(role, term.0),
+            Observation::TermAdopted { term } => Gist::Term(term.0),
+            Observation::Recovered { term, last, .. } => Gist::Recovered(term.0, (last.term.0, last.index.0)),
+            Observation::Appended { id, .. } => Gist::Appended(id.term.0, id.index.0),
+            Observation::Truncated { last, .. } => Gist::Truncated(last.0),
+            Observation::Purged { through } => Gist::Purged(through.0),
+            Observation::LogReplaced { last, .. } => Gist::Replaced(last.term.0, last.index.0),
+            Observation::Committed { index, .. } => Gist::Committed(index.0),
+            Observation::Admitted { .. } | Observation::LimitBound { .. } | Observation::Fetched { .. } => Gist::Routine,
+            _ if observation.audience() == Audience::Requests => Gist::Routine,
+            _ => Gist::Rare,
+        }
     }
 
     fn payload_bytes(message: &Message) -> u64 {
