@@ -3,13 +3,16 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use squall_checkers::violation::Property;
 
+use super::program::program;
 use super::report::{Report, page_name, report};
 use super::run::wall;
 use super::shrink::{Budget, Failing};
 use super::{Refused, shown};
 use crate::campaign::single::Judged;
 use crate::seeds::folder;
+use crate::seeds::record::Record;
 
 /// The million events for each record, if nobody says otherwise.
 pub(crate) const SHRINK: u32 = 5;
@@ -39,6 +42,12 @@ impl Aftermath {
     pub fn work(&self, records: &[PathBuf], jobs: usize, mut show: impl FnMut(&Path, Judged)) -> bool {
         let until_ns = wall().saturating_add(NS_PER_MILLION.saturating_mul(self.shrink.into()));
         for path in records {
+            // A run that is stuck would take its whole limit again, and one that is not deterministic would end otherwise.
+            let is_elusive =
+                |record: Record| [Property::Stuck, Property::Nondeterminism].map(Property::name).contains(&&*record.property);
+            if program().record(path).is_ok_and(is_elusive) {
+                continue;
+            }
             let Ok(mut failing) = Failing::read(path) else { continue };
             if failing.is_fresh() {
                 match failing.shrink(Budget { million_events: self.shrink, until_ns, jobs }, path) {

@@ -270,7 +270,7 @@ pub(crate) fn describe(judged: &Judged, how: Option<How>, replay: &str) -> Strin
 }
 
 /// Returns whether a run has never ended.
-pub(crate) fn hangs(judged: &Judged) -> bool {
+pub(super) fn hangs(judged: &Judged) -> bool {
     judged.outcome.is_none() && judged.last_events.is_empty()
 }
 

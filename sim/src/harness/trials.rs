@@ -91,9 +91,7 @@ fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<(), F
         return Err(match failures::write(record, Path::new(failures::OUT)) {
             Ok(path) => {
                 let (records, mut recorded) = (std::slice::from_ref(&path), None);
-                if !failures::hangs(judged) {
-                    Aftermath { shrink, report: None }.work(records, 1, |_, judged| recorded = Some(judged));
-                }
+                Aftermath { shrink, report: None }.work(records, 1, |_, judged| recorded = Some(judged));
                 aftermath::print_in_ci(records);
                 let told = failures::describe_recorded(judged, recorded.as_ref(), how, &replay_command(&path));
                 format!("{told}  recorded in {}", path.display())

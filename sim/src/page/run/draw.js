@@ -83,7 +83,7 @@ function draw(run, view) {
   for (let at = first; at < run.events.length; at += every) arrow(run.events[at], faint + "60", 1, last - first < 120);
   for (const [places, colour] of [[run.story, orange], [chainOf(run, view.chosen), red]]) {
     for (const event of places.map((at) => run.events[at]).filter((it) => it.node)) {
-      arrow(event, colour, 1.8, false);
+      arrow(event, colour, 1.8, colour === orange && last - first < 200);
       pen.fillStyle = colour;
       pen.fillRect(x(event.at) - 2.5, y(event.node) - 2.5, 5, 5);
     }
