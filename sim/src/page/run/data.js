@@ -54,6 +54,10 @@ function nodesAt(run, place) {
   };
   run.before.forEach(follow);
   for (let at = 0; at <= place; at++) follow(run.events[at]);
+  // A state is known only at the end of a step, so all events of the step show that one.
+  const { at, node } = run.events[place];
+  const ending = run.events.slice(place, firstWhere(run.events, (it) => it.at > at)).find((it) => it.node === node && it.state);
+  if (ending) nodes[node].state = ending.state;
   return nodes;
 }
 
