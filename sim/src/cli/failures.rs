@@ -21,6 +21,7 @@ use crate::campaign::sweep::Job;
 use crate::campaign::verdict::Verdict;
 use crate::seeds::folder;
 use crate::seeds::record::Record;
+use crate::seeds::replay::replay_on;
 use crate::story::chronicle::Chronicle;
 use crate::system::check_of;
 
@@ -252,7 +253,13 @@ impl FailureParts {
 /// Writes a record of this program's system into a folder. It needs no tape, because each replay has the same one.
 pub(crate) fn write(record: Record, folder: &Path) -> Result<PathBuf, String> {
     let record = Record { tape: Vec::new(), tape_dropped: 0, ..record };
-    record.write_of(program().name.as_deref(), folder).map_err(|error| format!("{}: {error}", folder.display()))
+    // After half a fix, a shrunk record may pass while its first seed still fails.
+    let fails_alike = |known: &Record| {
+        let failure = replay_on(program().system(), known).ok().and_then(|replayed| replayed.judged.failure);
+        failure.is_some_and(|it| cause(it.property, &it.message) == cause(it.property, &record.message))
+    };
+    let stands_for_it = |known: &Record| known.plan == record.plan || fails_alike(known);
+    record.write_of(program().name.as_deref(), folder, &stands_for_it).map_err(|error| format!("{}: {error}", folder.display()))
 }
 
 pub(crate) fn replay_command(record: &Path) -> String {
@@ -265,8 +272,8 @@ pub(crate) fn describe(judged: &Judged, how: Option<How>, replay: &str) -> Strin
     let (name, property) = (&judged.plan.scenario, failure.property.name());
     let head = format!("{name} seed {}: {property} is violated", judged.plan.seed);
     let evidence = evidence(judged, &how.map(|how| story(judged, how)).unwrap_or_default());
-    let body = brief::times(&format!("  {}\n  drawn: {}\n{evidence}", failure.message, judged.plan.summary()));
-    format!("{head}\n{body}  beside another build: {replay} --against BINARY\n  again: {replay}\n")
+    let body = brief::times(&format!("  {}\n  drawn: {}\n", failure.message, judged.plan.summary()));
+    format!("{head}\n{body}{evidence}  beside another build: {replay} --against BINARY\n  again: {replay}\n")
 }
 
 /// Returns whether a run has never ended.
@@ -288,7 +295,8 @@ pub(super) fn story(judged: &Judged, how: How) -> Vec<String> {
 
 /// The facts that the check has named, and the story.
 pub(super) fn evidence(judged: &Judged, story: &[String]) -> String {
-    let because = judged.failure.iter().flat_map(|failure| &failure.evidence).map(|line| format!("  because of {line}\n"));
+    let because =
+        judged.failure.iter().flat_map(|failure| &failure.evidence).map(|line| format!("  because of {}\n", brief::times(line)));
     let title = (!story.is_empty()).then(|| "  story:\n".to_owned());
     because.chain(title).chain(story.iter().map(|line| format!("    {line}\n"))).collect()
 }

@@ -220,13 +220,8 @@ fn show(replayed: &Replayed, story: &[String]) {
     match failure {
         None => eprintln!("{}", replayed.judged.verdict().name()),
         Some(failure) => {
-            let story = format!(
-                "{} is violated: {}\n{}",
-                failure.property,
-                failure.message,
-                super::failures::evidence(&replayed.judged, story)
-            );
-            eprint!("{}", super::brief::times(&story));
+            eprintln!("{} is violated: {}", failure.property, super::brief::times(&failure.message));
+            eprint!("{}", super::failures::evidence(&replayed.judged, story));
         }
     }
 }

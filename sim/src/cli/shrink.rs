@@ -82,7 +82,7 @@ pub(super) fn shrink(arguments: &Shrink) -> Result<u8, Refused> {
     // This write also shows early that the result can be written.
     let copy = arguments.out.clone().unwrap_or_else(|| path.with_added_extension("orig"));
     if !copy.is_file() {
-        write(&copy, &failing.text)?;
+        write(&copy, &std::fs::read_to_string(path).unwrap_or_else(|_| failing.text.clone()))?;
     }
     let until_ns = wall().saturating_add(arguments.time_limit.unwrap_or(u64::MAX));
     let budget = Budget { million_events: arguments.budget, until_ns, jobs: arguments.jobs.map_or_else(cores, usize::from) };

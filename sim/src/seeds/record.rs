@@ -313,11 +313,17 @@ impl Record {
     /// # Errors
     /// If the folder or the file cannot be written.
     pub fn write(&self, folder: &Path) -> io::Result<PathBuf> {
-        self.write_of(None, folder)
+        self.write_of(None, folder, &|_| true)
     }
 
-    /// As [`Self::write`], with the name of a user's system.
-    pub(crate) fn write_of(&self, system: Option<&str>, folder: &Path) -> io::Result<PathBuf> {
+    /// As [`Self::write`], with the name of a user's system. An existing record of this name may have been shrunk, so
+    /// `stands_for_it` decides whether that one is enough.
+    pub(crate) fn write_of(
+        &self,
+        system: Option<&str>,
+        folder: &Path,
+        stands_for_it: &dyn Fn(&Self) -> bool,
+    ) -> io::Result<PathBuf> {
         fs::create_dir_all(folder)?;
         let name = self.file_name();
         let mut path = folder.join(&name);
@@ -325,7 +331,8 @@ impl Record {
             if !path.exists() {
                 break;
             }
-            if read_file(&path).and_then(|text| Self::parse_of(system, "", &text)).is_ok_and(|known| !known.is_edited()) {
+            let known = read_file(&path).and_then(|text| Self::parse_of(system, "", &text));
+            if known.is_ok_and(|known| !known.is_edited() && stands_for_it(&known)) {
                 return Ok(path);
             }
             path = folder.join(format!("{}-{number}.ron", name.trim_end_matches(".ron")));

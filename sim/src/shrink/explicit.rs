@@ -87,7 +87,7 @@ fn slow_disks(old: &Plan, chronicle: &Chronicle) -> Option<Plan> {
     let mut plan = (old.disk.slow_ppm > 0).then(|| old.clone())?;
     plan.disk.slow_ppm = 0;
     let mut free_at = BTreeMap::new();
-    for done in chronicle.entries.iter().filter(|entry| matches!(entry.kind, Kind::DiskDone { .. })) {
+    for done in chronicle.entries.iter().filter(|entry| entry.kind == Kind::DiskDone) {
         let issued_ns = done.cause.map_or(done.at_ns, |cause| chronicle.entries[cause].at_ns);
         let began_ns = free_at.insert(done.node, done.at_ns).unwrap_or(0).max(issued_ns);
         let took = Nanos(done.at_ns - began_ns);

@@ -34,9 +34,8 @@ pub(crate) enum Kind {
         kind: &'static str,
         fate: Fate,
     },
-    /// A message arrives. `is_odd` marks a second copy.
     Received {
-        is_odd: bool,
+        is_copy: bool,
     },
     Dropped,
     Timer,
@@ -45,9 +44,7 @@ pub(crate) enum Kind {
     /// Any other step of a request or an answer.
     Client,
     Disk,
-    DiskDone {
-        is_ok: bool,
-    },
+    DiskDone,
     Observed(Gist),
     Started,
     Stopped,
@@ -154,7 +151,7 @@ impl<P: Described> Observer<P> for Chronicler {
             }
             WorldEvent::Delivered { from, to, message, sent, copy } => {
                 text = format!("n{to} <- n{from} {}{}", P::message(message), if copy { " (second copy)" } else { "" });
-                (Kind::Received { is_odd: copy }, Some(sent))
+                (Kind::Received { is_copy: copy }, Some(sent))
             }
             WorldEvent::Dropped { sent, .. } => (Kind::Dropped, Some(sent)),
             WorldEvent::TimerFired { .. } => {
@@ -174,9 +171,7 @@ impl<P: Described> Observer<P> for Chronicler {
                 self.disk_ops.insert((node, op.seq), number);
                 (Kind::Disk, input)
             }
-            WorldEvent::DiskDone { op, result, .. } => {
-                (Kind::DiskDone { is_ok: result.is_ok() }, self.disk_ops.remove(&(node, op.seq)))
-            }
+            WorldEvent::DiskDone { op, .. } => (Kind::DiskDone, self.disk_ops.remove(&(node, op.seq))),
             WorldEvent::Observed { observation, .. } => (Kind::Observed(P::gist(observation)), input),
             WorldEvent::Booted { .. } => (Kind::Started, None),
             WorldEvent::Halted { .. } => (Kind::Stopped, input),
@@ -187,7 +182,7 @@ impl<P: Described> Observer<P> for Chronicler {
         if let (Kind::Received { .. } | Kind::Dropped, Some(receiver)) = (kind, other) {
             node = receiver;
         }
-        if matches!(kind, Kind::Received { .. } | Kind::Timer | Kind::Asked | Kind::DiskDone { .. } | Kind::Started) {
+        if matches!(kind, Kind::Received { .. } | Kind::Timer | Kind::Asked | Kind::DiskDone | Kind::Started) {
             self.inputs.insert(node, number);
         }
         let entry = Entry { number: Some(number), at_ns, node, kind, text: cut(&text, TEXT_MAX), cause: None, state: None };

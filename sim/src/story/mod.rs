@@ -64,7 +64,7 @@ impl Chronicle {
             let is_implied = !is_named && matches!(entry.kind, Kind::Sent { .. } | Kind::Disk);
             weights[at] = if is_implied { own } else { own.max(chained) } + u32::from(at == end);
             if let Some(cause) = entry.cause {
-                let step = if matches!(entry.kind, Kind::DiskDone { .. }) { 30 } else { 10 };
+                let step = if entry.kind == Kind::DiskDone { 30 } else { 10 };
                 passed_on[cause] = passed_on[cause].max(chained.saturating_sub(step)).max(own.saturating_sub(28));
             }
         }
@@ -95,10 +95,10 @@ fn weight(entry: &Entry, numbers: &[u64]) -> u32 {
     match entry.kind {
         Kind::Fault => 92,
         Kind::Observed(Gist::Role(RoleKind::Leader, _)) => 88,
-        Kind::Stopped | Kind::DiskDone { is_ok: false } | Kind::Observed(Gist::Truncated(_) | Gist::Replaced(..)) => 80,
+        Kind::Stopped | Kind::Observed(Gist::Truncated(_) | Gist::Replaced(..)) => 80,
         Kind::Observed(Gist::Recovered(1.., _)) | Kind::Operation => 76,
         Kind::Started if entry.at_ns > 0 => 50,
-        Kind::Received { is_odd: true } => 70,
+        Kind::Received { is_copy: true } => 70,
         Kind::Sent { fate, .. } if fate.lost || fate.reordered => 64,
         Kind::Observed(Gist::Appended(_, index) | Gist::Committed(index)) if numbers.contains(&index) => 62,
         Kind::Observed(Gist::Rare | Gist::Purged(_)) => 60,

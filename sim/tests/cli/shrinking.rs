@@ -24,7 +24,8 @@ fn a_run_shrinks_its_failure_and_tells_the_same_story_everywhere() {
     assert!((10..=30).contains(&story.lines().count()) && story.contains("Kill(Leader)"), "{story}");
     assert!(story.lines().all(|line| text.contains(line) && told.contains(line)), "{story}\n{text}\n{told}");
     assert_eq!(folder.squall(&["replay", &file, "--json"]).json()["same_hash"], true);
-    assert_eq!(folder.list("pages").len(), 1);
+    folder.squall(&["run", "noisy.ron", "--seed", "1"]);
+    assert_eq!((folder.list("pages").len(), folder.list("seeds").len()), (1, 1));
     assert_eq!(folder.squall(&["scenario", "new", "short", "--from", &file]).code, 0);
     assert_eq!(folder.squall(&["replay", "short.ron", "--seed", "1"]).code, 11);
 

@@ -192,12 +192,12 @@ fn mistakes_in_a_protocol_are_named() {
         (
             "panic",
             12,
-            "Lone panics in `request`: node 1 sends to node 1, expected another node from 1 to 3 at sim/tests/harness/",
+            "Lone panics in `request`: node 1 sends to node 1, expected another node from 1 to 1 at sim/tests/harness/",
         ),
         ("clock", 13, "look at Lone: it must use no clock"),
         ("silent", 11, "check settling: 12s after the faults have ended, "),
         ("refuses", 11, "no write that began after the healing is answered"),
-        ("lost", 10, "sends a client to node 9, expected a node from 1 to 3"),
+        ("lost", 10, "sends a client to node 9, expected a node from 1 to 1"),
         ("pinged", 10, "was pinged twice"),
     ] {
         has(&package.run(("lone", mistake), "squall run --seed 1", code), &[expected]);

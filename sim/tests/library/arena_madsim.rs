@@ -85,8 +85,9 @@ fn every_scenario_passes_and_something_went_over_its_streams() {
 fn only_the_impossible_is_left_out(name: &str, scenario: &Scenario, outcome: &Outcome) {
     let (asked, impossible) = (scenario.asks_for(), ArenaKind::Madsim.cannot());
     for what in outcome.inexpressible.keys().filter(|what| **what != "faster_link" && **what != "link") {
-        let means = Capability::ALL.into_iter().find(|means| means.name() == *what);
-        assert!(means.is_some_and(|means| impossible.contains(&means) && asked.contains(&means)), "{name}: {what}");
+        let fates = [Capability::Loss, Capability::Reordering, Capability::Duplication];
+        let mut means = Capability::ALL.into_iter().filter(|it| it.name() == *what || *what == "message" && fates.contains(it));
+        assert!(means.any(|means| impossible.contains(&means) && asked.contains(&means)), "{name}: {what}");
     }
 }
 
