@@ -6,7 +6,7 @@ use super::short::{CALM_ENGINE, clients_text, unless_default};
 use super::text::{line, list};
 use super::{Ends, Fault, Plan, When};
 use crate::scenario::engine::EngineChanges;
-use crate::scenario::{self, Range};
+use crate::scenario::{self, Range, Target};
 
 impl Plan {
     /// The text of the scenario. It can only give a range for the priorities of the nodes.
@@ -28,7 +28,17 @@ impl Plan {
     }
 }
 
-fn fault(Fault { when, ends, outside_atlas, what, .. }: Fault) -> scenario::Fault {
+fn fault(Fault { when, ends, outside_atlas, mut what, .. }: Fault) -> scenario::Fault {
+    // A list in a plan may name a node twice, and one in a scenario may not.
+    what.replace_whole_targets(|who| {
+        if let Target::Each(items) = who {
+            for item in std::mem::take(items) {
+                if !(matches!(item, Target::Node(_) | Target::Leader) && items.contains(&item)) {
+                    items.push(item);
+                }
+            }
+        }
+    });
     let when = match when {
         When::At(at) => scenario::When::At(at),
         When::On { event, who, nth, after, plus } => {

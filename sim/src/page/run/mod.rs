@@ -64,7 +64,7 @@ pub(crate) fn html(
 fn kind(kind: Kind) -> Value {
     match kind {
         Kind::Sent { to, kind, fate } => json!([if fate.arrives() { "sent" } else { "lost" }, to, kind]),
-        Kind::Received { is_odd } => json!([if is_odd { "copy" } else { "received" }]),
+        Kind::Received { is_copy } => json!([if is_copy { "copy" } else { "received" }]),
         Kind::Dropped => json!(["dropped"]),
         Kind::Stopped => json!(["stopped"]),
         Kind::Observed(Gist::Role(role, term)) => json!(["role", term, role.to_string()]),
