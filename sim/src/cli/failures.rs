@@ -182,8 +182,7 @@ impl Failures {
                 continue;
             };
             let recorded = seed_file.as_ref().and_then(|file| runs.get(Path::new(file)));
-            let told =
-                describe_recorded(judged, recorded, is_done.then(|| How { arena: judged.arena, ..How::default() }), replay);
+            let told = describe(judged, recorded, is_done.then(|| How { arena: judged.arena, ..How::default() }), replay);
             let _ = match count {
                 1 => write!(out, "\n{told}"),
                 _ => write!(out, "\n{count} failures are alike, and this is the first one:\n{told}"),
@@ -259,7 +258,13 @@ pub(crate) fn write(record: Record, folder: &Path) -> Result<PathBuf, String> {
         failure.is_some_and(|it| cause(it.property, &it.message) == cause(it.property, &record.message))
     };
     let stands_for_it = |known: &Record| known.plan == record.plan || fails_alike(known);
-    record.write_of(program().name.as_deref(), folder, &stands_for_it).map_err(|error| format!("{}: {error}", folder.display()))
+    let system = program().name.as_deref();
+    let written = record.write_of(system, folder, &stands_for_it);
+    if written.is_err() && std::env::var_os("CI").is_some() {
+        // There is no file that could be printed later.
+        eprintln!("\n{}", record.to_ron_of(system, &[]));
+    }
+    written.map_err(|error| format!("{}: {error}", folder.display()))
 }
 
 pub(crate) fn replay_command(record: &Path) -> String {
@@ -267,12 +272,15 @@ pub(crate) fn replay_command(record: &Path) -> String {
 }
 
 /// Describes a failure in full. `replay` is the command that repeats it. With `how`, it is run again for its story.
-pub(crate) fn describe(judged: &Judged, how: Option<How>, replay: &str) -> String {
+/// `recorded` is the run of its record, which is shown instead if it has been shrunk.
+pub(crate) fn describe(first: &Judged, recorded: Option<&Judged>, how: Option<How>, replay: &str) -> String {
+    let shrunk = recorded.filter(|recorded| recorded.plan != first.plan);
+    let (judged, origin) = shrunk.map_or((first, "drawn"), |shrunk| (shrunk, "shrunk to"));
     let Some(failure) = &judged.failure else { return String::new() };
     let (name, property) = (&judged.plan.scenario, failure.property.name());
-    let head = format!("{name} seed {}: {property} is violated", judged.plan.seed);
+    let head = format!("{name} seed {}: {property} is violated", first.plan.seed);
     let evidence = evidence(judged, &how.map(|how| story(judged, how)).unwrap_or_default());
-    let body = brief::times(&format!("  {}\n  drawn: {}\n", failure.message, judged.plan.summary()));
+    let body = brief::times(&format!("  {}\n  {origin}: {}\n", failure.message, judged.plan.summary()));
     format!("{head}\n{body}{evidence}  beside another build: {replay} --against BINARY\n  again: {replay}\n")
 }
 
@@ -299,12 +307,4 @@ pub(super) fn evidence(judged: &Judged, story: &[String]) -> String {
         judged.failure.iter().flat_map(|failure| &failure.evidence).map(|line| format!("  because of {}\n", brief::times(line)));
     let title = (!story.is_empty()).then(|| "  story:\n".to_owned());
     because.chain(title).chain(story.iter().map(|line| format!("    {line}\n"))).collect()
-}
-
-/// As [`describe`], for a failure whose record has the run `recorded`. That one may have been shrunk.
-pub(crate) fn describe_recorded(judged: &Judged, recorded: Option<&Judged>, how: Option<How>, replay: &str) -> String {
-    let text = describe(recorded.unwrap_or(judged), how, replay);
-    let Some(shrunk) = recorded.filter(|recorded| recorded.plan != judged.plan) else { return text };
-    let seed = |judged: &Judged| format!(" seed {}: ", judged.plan.seed);
-    text.replacen(&seed(shrunk), &seed(judged), 1).replacen("\n  drawn: ", "\n  shrunk to: ", 1)
 }

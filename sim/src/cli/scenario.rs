@@ -112,7 +112,14 @@ fn new(name: &str, record: Option<&std::path::Path>) -> Result<u8, Refused> {
         Some(record) => {
             let title = super::shown::name(record.message.lines().next().unwrap_or_default());
             let seed = format!(" --seed {} --arena {}", record.plan.seed, record.arena);
-            (format!("// With{seed}, this has violated {}: {title}\n{}", record.property, record.plan.to_scenario()), seed)
+            (
+                format!(
+                    "// From the record of a run with{seed}, which violated {}: {title}\n{}",
+                    record.property,
+                    record.plan.to_scenario()
+                ),
+                seed,
+            )
         }
         None => (template::new_template(&stem), String::new()),
     };

@@ -88,7 +88,7 @@ pub(super) fn shrink(arguments: &Shrink) -> Result<u8, Refused> {
     let budget = Budget { million_events: arguments.budget, until_ns, jobs: arguments.jobs.map_or_else(cores, usize::from) };
     let Shrunk { judged, before, after, is_interrupted, is_complete } = failing.shrink(budget, out)?;
     let replay = failures::replay_command(out);
-    eprint!("{}\nbefore: {before}\nafter:  {after}\n", failures::describe(&judged, Some(failing.how), &replay));
+    eprint!("{}\nbefore: {before}\nafter:  {after}\n", failures::describe(&judged, None, Some(failing.how), &replay));
     if !is_complete {
         let why = if is_interrupted { "interrupted" } else { "the budget is spent" };
         eprintln!("{why}: {} has the best so far, and can be shrunk again", shown::path(out));

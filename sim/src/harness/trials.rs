@@ -93,10 +93,10 @@ fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<(), F
                 let (records, mut recorded) = (std::slice::from_ref(&path), None);
                 Aftermath { shrink, report: None }.work(records, 1, |_, judged| recorded = Some(judged));
                 aftermath::print_in_ci(records);
-                let told = failures::describe_recorded(judged, recorded.as_ref(), how, &replay_command(&path));
+                let told = failures::describe(judged, recorded.as_ref(), how, &replay_command(&path));
                 format!("{told}  recorded in {}", path.display())
             }
-            Err(why) => format!("{}  NOT recorded: {why}", failures::describe(judged, how, &again(judged.plan.seed))),
+            Err(why) => format!("{}  NOT recorded: {why}", failures::describe(judged, None, how, &again(judged.plan.seed))),
         }
         .into());
     }
@@ -116,7 +116,7 @@ fn regression(path: &Path) -> Result<(), Failed> {
     let judged = replay::replay_on(program().system(), &record)?.judged;
     match (&judged.failure, &record.status) {
         (Some(failure), Status::Open(_)) if failure.property.name() == record.property => Ok(()),
-        (Some(_), _) => Err(failures::describe(&judged, Some(replay::how_of(&record)), &replay_command(path)).into()),
+        (Some(_), _) => Err(failures::describe(&judged, None, Some(replay::how_of(&record)), &replay_command(path)).into()),
         (None, Status::Open(_)) => Err("found a run that passes, expected a failure: set the record's status to Fixed".into()),
         (None, Status::New | Status::Fixed) => Ok(()),
     }

@@ -151,7 +151,8 @@ impl<P: Process> World<P> {
     }
 
     /// Shortens delays that reach beyond a time. Connections that would still carry messages or requests after it are
-    /// reset. A disk operation that would end after it is rescheduled as if it began now.
+    /// reset. A disk operation that would end after it is rescheduled as if it began now. Fates that still wait for a
+    /// message are dropped.
     pub fn cut_short(&mut self, until_ns: u64, observer: &mut impl Observer<P>) {
         self.links.iter_mut().for_each(Link::clear_traps);
         let count = self.nodes.len();
