@@ -150,6 +150,7 @@ marks! {
         "A node ran with an older copy of its folder or with an empty one, and halted because another member refused it.",
     FirstMembersEdited = "first_members_edited":
         "A node started with settings that name other first members.",
+    Drilled = "drilled": "A copy of a node's core was drilled. In `never`, this mark turns these drills off.",
 }
 
 impl Mark {
@@ -262,7 +263,8 @@ impl Mark {
             | Self::OrderRefused
             | Self::OlderReleaseLeftBehind
             | Self::CoreSmallerThanCluster
-            | Self::LeaderOutsideCore => &[],
+            | Self::LeaderOutsideCore
+            | Self::Drilled => &[],
         }
     }
 

@@ -16,7 +16,7 @@ use squall_raft::process::{DiskOp, FileName};
 use squall_raft::store::names::Owner;
 use squall_raft::store::revival::read_snapshot;
 use squall_raft::store::snapshot::{SnapshotFault, file_name};
-use squall_raft::types::{LogId, LogIndex, NodeId};
+use squall_raft::types::{LocalTime, LogId, LogIndex, NodeId};
 
 use super::checks::Fact;
 use super::drills::{forgeries, rehearsals};
@@ -25,6 +25,7 @@ use super::subject::Subject;
 use crate::arena::Arena;
 use crate::disk::{Disk, Stamp};
 use crate::run::Run;
+use crate::scenario::Mark;
 
 /// The fewest events between two turns.
 const EVENTS_MIN: u64 = 256;
@@ -106,9 +107,15 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         }
     }
 
+    /// Counts a drill, and returns the time on the node's clock. `None` if the node is down, or the run has no drills.
+    fn begin_drill(&mut self, node: NodeId) -> Option<LocalTime> {
+        let is_wanted = self.system.has_drills() && !self.plan.never.contains(&Mark::Drilled);
+        self.arena.local_now(node).filter(|_| is_wanted).inspect(|_| self.judge.sight.marks.hit(Mark::Drilled))
+    }
+
     /// Lets a copy of a node's core hear forged messages.
     fn drill_forgeries(&mut self, node: NodeId) {
-        let Some(now) = self.arena.local_now(node).filter(|_| self.system.has_drills()) else { return };
+        let Some(now) = self.begin_drill(node) else { return };
         let drill = |process: &Node<S::Machine>| forgeries::judge(process.core()?, settings::cluster(&self.plan), now).err();
         if let Some(error) = self.arena.with_process(node, drill).flatten() {
             self.drill_fails("forged-messages", node, Violation::new(Property::ElectionSafety, format!("node {node}: {error}")));
@@ -117,7 +124,7 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
 
     /// Lets copies of a node's core meet what could happen next.
     fn rehearse(&mut self, node: NodeId) {
-        let Some(now) = self.arena.local_now(node).filter(|_| self.system.has_drills()) else { return };
+        let Some(now) = self.begin_drill(node) else { return };
         let facts = rehearsals::Facts {
             cluster: settings::cluster(&self.plan),
             now,
