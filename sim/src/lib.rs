@@ -19,6 +19,13 @@
 //!
 //! A seed and a [`scenario`] make a [`plan`]. A [`run`] carries the plan out in an [`arena`], such as the [`world`]. A [`campaign`]
 //! has many runs. The package's `README.md` is the guide, and its folder `docs` has the reference.
+#![cfg_attr(
+    feature = "harness",
+    expect(
+        clippy::disallowed_macros,
+        reason = "for `protocol::tasks`; clippy takes it only here, and tidy checks all other files"
+    )
+)]
 
 pub mod entropy;
 

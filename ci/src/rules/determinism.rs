@@ -64,6 +64,7 @@ pub type Edge = (&'static str, &'static [Ban], &'static str);
 /// All exceptions. The list should shrink, and each entry must still be needed.
 pub const EDGES: &[Edge] = &[
     ("raft/services/src/mutants.rs", &[Ban::Outside], "the variable that names a planted bug, in builds for tests only"),
+    ("sim/src/systems/protocol/tasks.rs", &[Ban::Threads], "the free functions of a runtime find their node, during one call"),
     (
         "raft/src/server/native.rs",
         &[Ban::Clock, Ban::Runtime, Ban::Entropy, Ban::Outside],

@@ -1,9 +1,8 @@
 //! The load of the rows: five Raft nodes with a proposer at the leader, and complete runs.
 //!
-//! The reference is a bare event loop whose harness calls `propose` at the leader. So this proposer is at the leader too. It is
-//! *open-loop*: it sends one request per virtual millisecond, without waiting for earlier ones.
+//! The proposer is *open-loop*: it sends one request per virtual millisecond, without waiting for earlier ones.
 //!
-//! Unlike the reference, the proposer is a client of the world. It holds a session, so each command is admitted exactly once,
+//! It is a client of the world. It holds a session, so each command is admitted exactly once,
 //! is applied, and is answered over a link. These costs are included here.
 //!
 //! The clients of a `Run`, with timers for each attempt and histories, are measured by the row *runs*.

@@ -1,7 +1,4 @@
-//! The table below criterion's output: the figures beside a reference.
-//!
-//! The reference is tikv's raft-rs in a bare event loop, in memory and without checkers, on one core of a machine like CI's.
-//! Its figures were not measured here.
+//! The table below criterion's output.
 
 use super::cpu::Samples;
 use super::rows::{messages_per_commit, name, operations_per_run};
@@ -11,25 +8,23 @@ struct Row {
     unit: &'static str,
     /// The figure is the work per nanosecond, multiplied by this.
     scale: u64,
-    reference: u64,
 }
 
 const ROWS: [Row; 4] = [
-    Row { name: "loaded", unit: "commits per CPU second", scale: 1_000_000_000, reference: 201_000 },
-    Row { name: "idle", unit: "virtual : CPU", scale: 1, reference: 22_000 },
-    Row { name: "runs", unit: "runs per CPU second", scale: 1_000_000_000, reference: 139 },
-    Row { name: "runs, two fifths reads", unit: "runs per CPU second", scale: 1_000_000_000, reference: 139 },
+    Row { name: "loaded", unit: "commits per CPU second", scale: 1_000_000_000 },
+    Row { name: "idle", unit: "virtual : CPU", scale: 1 },
+    Row { name: "runs", unit: "runs per CPU second", scale: 1_000_000_000 },
+    Row { name: "runs, two fifths reads", unit: "runs per CPU second", scale: 1_000_000_000 },
 ];
 
 /// Prints the table without the rows that were not run.
 pub fn print(samples: &Samples) {
-    println!("\n{:<24}{:<10}{:>12}  {:<24}{:>10}{:>8}", "row", "checkers", "figure", "", "reference", "ratio");
+    println!("\n{:<24}{:<10}{:>12}", "row", "checkers", "figure");
     for row in &ROWS {
         for checks in [false, true] {
             let Some(figure) = samples.median_rate(&name(row.name, checks), row.scale) else { continue };
             let on = if checks { "on" } else { "off" };
-            let ratio = decimal(figure, row.reference);
-            println!("{:<24}{on:<10}{figure:>12}  {:<24}{:>10}{ratio:>8}", row.name, row.unit, row.reference);
+            println!("{:<24}{on:<10}{figure:>12}  {}", row.name, row.unit);
         }
     }
     let (messages, commits) = messages_per_commit();

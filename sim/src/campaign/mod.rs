@@ -11,6 +11,7 @@ pub mod exploration;
 pub mod findings;
 #[cfg(feature = "mutants")]
 pub mod hunt;
+pub mod meter;
 pub mod pairs;
 pub mod panics;
 #[cfg(feature = "cli")]

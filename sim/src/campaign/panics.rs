@@ -24,6 +24,7 @@ pub fn keep_quiet() {
         let text = payload.downcast_ref::<String>().map(String::as_str).or_else(|| payload.downcast_ref::<&str>().copied());
         let place = info.location().map(|place| format!(" at {}:{}", place.file(), place.line())).unwrap_or_default();
         let text = format!("{}{place}", text.unwrap_or("a panic without a message"));
+        let text = String::from_iter(text.split_inclusive(' ').map(portable));
         let (mut last, me) = (LAST.lock().unwrap_or_else(PoisonError::into_inner), this_thread());
         if let Some((_, first)) = last.iter().find(|(thread, _)| *thread == me) {
             let _ = writeln!(io::stderr(), "panicked: {first}; and while that was cleared up: {text}");
@@ -31,6 +32,11 @@ pub fn keep_quiet() {
         last.retain(|(thread, _)| *thread != me);
         last.push((me, text));
     }));
+}
+
+/// The path of a source in a downloaded crate begins with that crate, so that a failure reads the same on every machine.
+fn portable(file: &str) -> &str {
+    file.split_once("/registry/src/").and_then(|(_, rest)| rest.split_once('/')).map_or(file, |(_, rest)| rest)
 }
 
 /// Unwinds with this message as it stands, without the place of the call.

@@ -199,12 +199,12 @@ impl Failures {
     fn keep(&self, parts: &mut FailureParts, place: JobOrder, judged: &Judged, again: &str) -> Option<String> {
         let failure = judged.failure.as_ref()?;
         let ((seed, scenario), property) = (place, failure.property.name());
-        parts.worst = Some(parts.worst.map_or(failure.verdict, |worst| worst.min(failure.verdict)));
         let cause = cause(failure.property, &failure.message);
         let is_recorded = parts.count((scenario, property), &cause, self.recorded);
         if self.recorded == Recorded::OneOfCause && !is_recorded {
             return None;
         }
+        parts.worst = Some(parts.worst.map_or(failure.verdict, |worst| worst.min(failure.verdict)));
         let written = Record::of(judged, None).filter(|_| is_recorded).map(|record| write(record, &self.folder));
         let (file, error) = written.map_or((None, None), |written| written.map_or_else(|e| (None, Some(e)), |f| (Some(f), None)));
         let name = judged.plan.scenario.clone();

@@ -80,11 +80,13 @@ pub(super) fn split(source: &Source, operations: Option<&Operations>, marks: &[&
     let whole = without_bom(&source.text);
     let text = Text::new(whole);
     if BUNDLED.iter().any(|(_, bundled)| *bundled == source.text) {
-        // Its marks are tuned to the key-value store, and its expectations to our engine. Some faults decide the end for any system.
-        let keeps_end = operations.is_some() || ["outside_atlas", "Unavailable"].iter().any(|word| whole.contains(word));
+        // Its marks are tuned to the key-value store, and its expectations to our engine. A lost quorum is the end of any system.
+        let keeps_end = operations.is_some() || whole.contains("Unavailable");
         let tuned: &[&str] = if keeps_end { &["sometimes"] } else { &["sometimes", "never", "expect"] };
         let fields = Vec::from_iter(tuned.iter().filter_map(|name| text.field(name)).map(|field| text.with_comma(field)));
-        return Ok((blanked(whole, &fields), Own::default()));
+        // A protocol meets none of the damage that the atlas is about.
+        let rest = blanked(whole, &fields);
+        return Ok((if keeps_end { rest } else { rest.replace("outside_atlas: true,", "") }, Own::default()));
     }
     let (tokens, mut own, mut taken) = (text.tokens(), Own::default(), Vec::new());
     let refuse = |at: usize, expected: String| {

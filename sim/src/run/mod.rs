@@ -53,7 +53,7 @@ use crate::arena::{Arena, Watch};
 pub use crate::deprecated::orders;
 use crate::entropy::Entropy;
 use crate::plan::Plan;
-use crate::scenario::{Capability, Mark};
+use crate::scenario::{Capability, Mark, Quiet};
 use crate::system::{Described, Judging, RequestOf, System, Watcher, found_by};
 use crate::world::{ClientId, Observer, RequestHandle, Settings, Step, World, WorldEvent};
 
@@ -123,6 +123,8 @@ pub struct Run<S: System, A = World<<S as System>::Process>> {
     pub(crate) progress_at_healing: u64,
     /// From this time on nothing disturbs the cluster, not even late duplicates.
     pub(crate) quiet_at_ns: u64,
+    /// The requests that end with the safety phase.
+    pub(crate) quiet_healing: Option<Quiet>,
     instant: (u64, u64),
     ended: Option<Ending>,
     /// The time of the answer for which the clients' history has no place.
@@ -229,6 +231,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             healed_at_ns: 0,
             progress_at_healing: 0,
             quiet_at_ns: u64::MAX,
+            quiet_healing: None,
             instant: (0, 0),
             ended: None,
             wrong_at_ns: None,
@@ -473,7 +476,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Sends a late duplicate of a finished request. No client waits for handle 0.
     fn send_late(&mut self, i: u32, observer: &mut Watcher<'_, S>) {
         // Each duplicate is an entry of the log, and replicas can only become equal when no more entries come.
-        if self.arena.now() >= self.quiet_at_ns {
+        if self.arena.now() >= self.quiet_at_ns || self.phase != Phase::Safety && self.quiet_healing.is_some() {
             return;
         }
         if let Some((client, to, request)) = self.late.get(i as usize).cloned() {

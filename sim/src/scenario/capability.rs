@@ -65,6 +65,7 @@ capabilities! {
     Members = "members": "An operator who changes the members.",
     Snapshot = "snapshot": "An operator who tells nodes to take a snapshot.",
     Slip = "slip": "A node that starts with another folder or other settings than it had.",
+    QuietHealing = "quiet_healing": "Clients that leave when the faults end.",
 }
 
 impl Scenario {

@@ -31,7 +31,7 @@ pub use crate::deprecated::{Means, means};
 pub use capability::Capability;
 pub use choices::Choices;
 pub use error::ScenarioError;
-pub use fault::{Cut, DiskFailure, Event, Family, MessageKind, Mishap, OpKind, Target, What, When};
+pub use fault::{Cut, DiskFailure, Event, Family, MessageKind, Mishap, OpKind, Quiet, Target, What, When};
 pub use general::GENERAL;
 pub use load::{Source, bundled, load};
 pub use marks::Mark;

@@ -110,6 +110,11 @@ pub trait Described: Process {
     /// The size of a message on a link with a limited rate.
     fn payload_bytes(message: &Self::Message) -> u64;
 
+    /// The size of a message with all its fields.
+    fn wire_bytes(message: &Self::Message) -> u64 {
+        Self::payload_bytes(message)
+    }
+
     /// The node's state at a time of its clock. `None` while it reads its disk.
     fn view(&self, now: Option<LocalTime>) -> Option<View>;
 

@@ -1,12 +1,15 @@
 //! The test target of a user, as a user meets it. This program starts itself as that target, in a folder of its own.
 
 mod protocols;
+mod raw_node;
 mod systems;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
 use libtest_mimic::{Arguments, Trial};
+
+use self::systems::mistake;
 
 const SYSTEM: &str = "SQUALL_TEST_SYSTEM";
 
@@ -189,21 +192,59 @@ fn faults_that_a_protocol_cannot_meet_are_counted() {
 fn mistakes_in_a_protocol_are_named() {
     let package = Package::new("protocol-mistakes", "");
     for (mistake, code, expected) in [
-        (
-            "panic",
-            12,
-            "Lone panics in `request`: node 1 sends to node 1, expected another node from 1 to 1 at sim/tests/harness/",
-        ),
+        ("panic", 12, "Lone panics in `request`: node 1 sends to itself, expected another node at sim/tests/harness/"),
         ("clock", 13, "look at Lone: it must use no clock"),
         ("silent", 11, "check settling: 12s after the faults have ended, "),
         ("refuses", 11, "no write that began after the healing is answered"),
-        ("lost", 10, "sends a client to node 9, expected a node from 1 to 1"),
+        ("lost", 12, "names node 9, expected one of [1] at sim/tests/harness/"),
         ("pinged", 10, "was pinged twice"),
     ] {
         has(&package.run(("lone", mistake), "squall run --seed 1", code), &[expected]);
     }
     has(&Package::new("no-leader", CRASHES).run(("lone", "modest"), "", 101), &["expected a call of `io.leads`"]);
     has(&package.run(("lone", "loop"), "squall run --seed 1", 16), &["Lone hangs in `request`"]);
+}
+
+fn a_rate_shrinks_to_a_single_message_and_a_hunt_excuses_its_open_record() {
+    let (package, echo) = (Package::new("echo", "network: (duplicate_ppm: 900_000),"), ("lone", "echo"));
+    has(&package.run(echo, "squall run --seed 1", 10), &["fails: an echo"]);
+    let (path, hunt) = (package.0.join(package.record()), "squall hunt --runs 8 --seed 1 --shrink 0 --out new --known seeds");
+    let text = std::fs::read_to_string(&path).expect("a record");
+    assert!(text.contains("fate: Twice(") && !text.contains("duplicate_ppm"), "{text}");
+    package.run(echo, hunt, 10);
+    std::fs::write(&path, text.replace("status: New", "status: Open(\"theirs\")")).expect("a file");
+    has(&package.run(echo, hunt, 0), &["an echo", "recorded in seeds/"]);
+    package.run(("lone", "pinged"), &format!("{hunt}/missing"), 2);
+}
+
+fn a_raft_with_drawn_ids_passes_and_gets_orders() {
+    let faults = r#"faults: [(when: At("350ms"), what: Change(without: Follower))], sometimes: ["members_changed"],"#;
+    let package = Package::new("raft", faults);
+    package.run(("raft", ""), "squall run --strict", 0);
+    package.run(("raft", ""), "squall hunt stray-messages quiet-healing members/any disks/lost-promises --runs 60 --seed 1", 0);
+}
+
+fn mistakes_in_a_raft_are_named() {
+    let package = Package::new("raft-mistakes", r#"faults: [(when: At("1ms"), what: QuietHealing(NoWrites))],"#);
+    for (mistake, code, expected) in [
+        ("unannounced", 10, "expected `recovered` as its first report"),
+        ("unelected", 10, "with the votes of the nodes [], expected a quorum"),
+        ("hasty", 10, "which the nodes [] have stored, expected a quorum"),
+        ("skips", 10, "are in different states after applying index"),
+        ("lazy", 11, "node 1 has committed up to index"),
+    ] {
+        has(&package.run(("raft", mistake), "squall hunt --runs 16 --seed 1 --shrink 0", code), &[expected]);
+    }
+}
+
+fn encoded(value: &impl serde::Serialize) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    ciborium::into_writer(value, &mut bytes).expect("a plain value");
+    bytes
+}
+
+fn decoded<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> T {
+    ciborium::from_reader(bytes).expect("the bytes that were written")
 }
 
 macro_rules! trials {
@@ -230,6 +271,9 @@ fn main() -> ExitCode {
         a_protocol_that_cannot_be_cloned_meets_all_commands_and_faults_of_its_journal,
         faults_that_a_protocol_cannot_meet_are_counted,
         mistakes_in_a_protocol_are_named,
+        a_rate_shrinks_to_a_single_message_and_a_hunt_excuses_its_open_record,
+        a_raft_with_drawn_ids_passes_and_gets_orders,
+        mistakes_in_a_raft_are_named,
     ];
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }

@@ -11,6 +11,7 @@ use crate::systems::mistake;
 pub struct Lone {
     store: Store,
     pings: u64,
+    last_ping: u128,
 }
 
 #[derive(Clone, Debug)]
@@ -61,7 +62,10 @@ impl Protocol for Lone {
         io.wake_after(Duration::from_millis(100));
     }
 
-    fn message(&mut self, _: u64, Ping(sent): Ping, _: &mut Io<'_, Self>) {
+    fn message(&mut self, _: u64, Ping(sent): Ping, io: &mut Io<'_, Self>) {
+        if std::mem::replace(&mut self.last_ping, sent) == sent && mistake() == "echo" {
+            io.fail("an echo");
+        }
         self.pings += u64::from(sent > 0);
     }
 

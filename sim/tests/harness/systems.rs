@@ -91,6 +91,7 @@ pub fn main(system: &str) -> ExitCode {
             sum.invariant("a multiple of three", |state| state.sum.is_multiple_of(3)).main()
         }
         "lone" => squall_sim::protocol::main::<crate::protocols::Lone>("Lone", &[]),
+        "raft" => squall_sim::protocol::main::<crate::raw_node::Node>("RawNode", &[]),
         "other" => sum.named("Other").main(),
         "misspelt" => sum.without("Rest").main(),
         "bytes" => squall_sim::subject_main("Bytes", squall_sim::run::subject::KvSubject, &["single-node"]),

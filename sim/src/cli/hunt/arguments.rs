@@ -34,6 +34,9 @@ pub(in crate::cli) struct Hunt {
     /// The folder for records of failures [default: seeds].
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
+    /// A folder of records. Failures with the cause of an open one are counted, but neither recorded nor part of the exit code.
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["merge", "failures"])]
+    pub known: Option<PathBuf>,
     #[command(flatten)]
     pub aftermath: crate::cli::aftermath::Aftermath,
     /// Keep the state of the hunt in this file. If the file exists, the hunt goes on from there.

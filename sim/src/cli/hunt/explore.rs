@@ -2,6 +2,7 @@
 //!
 //! Not here: the choice of runs ([`crate::campaign::exploration`]). Read next: [`super::summary`].
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,6 +12,7 @@ use super::state::HuntState;
 use super::summary::{self, HuntSummary};
 use crate::arena::ArenaKind;
 use crate::arena::kind::Arenas;
+use crate::campaign::cause::cause;
 use crate::campaign::findings::Findings;
 use crate::campaign::pairs::Pairs;
 use crate::campaign::single::{How, Judged};
@@ -25,6 +27,8 @@ use crate::cli::progress::Progress;
 use crate::cli::run::wall;
 use crate::cli::witness::Witness;
 use crate::cli::{INTERRUPTED, PANIC, Refused, USAGE, shown};
+use crate::seeds::record::Status;
+use crate::seeds::replay;
 
 /// The most panics of squall itself that a state keeps.
 const PANICS_MAX: usize = 16;
@@ -38,6 +42,8 @@ pub(super) struct Explorer {
     runs_max: u64,
     failures_max: u64,
     failures: Failures,
+    /// The open records of `--known`, by cause.
+    known: BTreeMap<String, String>,
     witness: Witness,
     progress: Progress,
     began_ns: u64,
@@ -62,8 +68,10 @@ struct ExplorerParts {
 
 impl Explorer {
     /// Prepares a hunt. Checks first that its files can be written.
-    pub fn new(scenarios: Scenarios, state: HuntState, arguments: &Hunt) -> Result<Arc<Self>, Refused> {
+    pub fn new(scenarios: Scenarios, mut state: HuntState, arguments: &Hunt) -> Result<Arc<Self>, Refused> {
         arguments.aftermath.check()?;
+        let known = arguments.known.as_deref().map(open_causes).transpose()?.unwrap_or_default();
+        state.records.extend(known.clone());
         let failures = Failures::new(arguments.out.as_deref(), Recorded::OneOfCause)?.knowing(&state.records);
         let file = arguments.state.clone();
         if let Some(Err(why)) = file.as_ref().map(|file| write(&state, file)) {
@@ -78,6 +86,7 @@ impl Explorer {
             runs_max: arguments.runs.unwrap_or(u64::MAX),
             failures_max: arguments.failures.unwrap_or(u64::MAX),
             failures,
+            known,
             witness: Witness::call(),
             progress: Progress::new(0, "{spinner} {wide_msg}"),
             began_ns,
@@ -196,6 +205,7 @@ impl Explorer {
         }
         let lost = refused.into_iter().chain(parts.unsaved.take());
         let is_incomplete = lost.inspect(|why| eprintln!("{why}")).count() > 0;
+        summary.excuse(&self.known);
         match self.failures.worst().map_or(summary.verdict(), |worst| worst.min(summary.verdict())) {
             _ if stopped == Some(Stopped::Interrupted) => INTERRUPTED,
             _ if !summary.panics.is_empty() => PANIC,
@@ -256,7 +266,8 @@ impl Listener for Explorer {
         if is_counted && let Some(line) = self.failures.add(job, judged, &again) {
             // Saved first, because the process may be killed before its generation ends.
             self.save();
-            self.progress.say(&line);
+            let cpu_s = self.lock().state.cpu_ns / 1_000_000_000;
+            self.progress.say(&format!("{line} (after {cpu_s} s of CPU)"));
         }
         self.witness.ended(&again);
     }
@@ -274,6 +285,20 @@ impl Listener for Explorer {
         // Without this, the generation would never end.
         self.add(job, &Findings::default(), &Pairs::default());
     }
+}
+
+/// The files of the open records in a folder, by the causes with which they fail in this build.
+fn open_causes(folder: &Path) -> Result<BTreeMap<String, String>, Refused> {
+    let files = std::fs::read_dir(folder).and_then(|_| replay::files(folder));
+    let mut causes = BTreeMap::new();
+    for file in files.map_err(|error| Refused(format!("{}: {error}", shown::path(folder))))? {
+        let record = program().record(&file)?;
+        if let Status::Open(_) = record.status {
+            let failure = replay::replay_on(program().system(), &record)?.judged.failure;
+            causes.extend(failure.map(|failure| (cause(failure.property, &failure.message), file.display().to_string())));
+        }
+    }
+    Ok(causes)
 }
 
 fn write(state: &HuntState, file: &Path) -> Result<(), String> {

@@ -1,6 +1,7 @@
 //! The results of a hunt: for people, and as one line of JSON whose fields are never renamed.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use serde::Serialize;
@@ -121,6 +122,11 @@ impl HuntSummary {
             stopped: None,
             panics: state.panics.clone(),
         }
+    }
+
+    /// Drops the causes that are known, so that they do not decide the verdict.
+    pub fn excuse(&mut self, known: &BTreeMap<String, String>) {
+        self.causes.retain(|found| !known.contains_key(&found.cause));
     }
 
     /// The worst verdict.

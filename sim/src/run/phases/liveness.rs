@@ -22,13 +22,15 @@ use squall_raft::types::NodeId;
 use crate::arena::Arena;
 use crate::disk::DiskWeather;
 use crate::network::LinkFaults;
+use crate::plan::Op;
+use crate::run::clients::Client;
 use crate::run::faults::Calm;
 use crate::run::faults::actions::Outputs;
 use crate::run::phases::clique;
 use crate::run::record::state_at::NodeState;
 use crate::run::text::Seconds;
 use crate::run::{AlarmToken, Both, Ending, Phase, Run, WORK_AFTER_HEALING, settings};
-use crate::scenario::{Expect, Mark};
+use crate::scenario::{Expect, Mark, Quiet};
 use crate::system::{Standing, System, Watcher};
 use crate::world::ClientId;
 
@@ -57,9 +59,20 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         self.healed_at_ns = now_ns;
         self.quiet_at_ns = now_ns.saturating_add(half_ns);
         self.calm_down(observer);
+        self.dismiss_clients(observer);
         (self.phase, self.progress_at_healing) = (Phase::Healed, S::progress(self));
         self.wake(now_ns + half_ns.min(WORK_AFTER_HEALING * timeout_ns), AlarmToken::WorkEnds, observer);
         self.wake(now_ns + timeout_ns, AlarmToken::Poll, observer);
+    }
+
+    /// Ends the clients that a quiet healing has no place for.
+    fn dismiss_clients(&mut self, observer: &mut Watcher<'_, S>) {
+        let Some(quiet) = self.quiet_healing else { return };
+        for at in 0..self.clients.len() {
+            if quiet == Quiet::NoRequests || self.plan.clients[at].operations.iter().any(|operation| operation.op != Op::Get) {
+                self.with_client(at, observer, Client::close);
+            }
+        }
     }
 
     /// The core. Without one, all healthy nodes, if the scenario itself states that the run progresses or stalls.
@@ -69,6 +82,14 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         let core = core.filter(|core| S::has_enough(self, core));
         let knows_better = self.plan.expect.ends().iter().any(|end| matches!(end, Expect::Progresses | Expect::Stalls));
         core.or_else(|| knows_better.then(|| self.arena.node_ids().filter(|node| is_well(*node)).collect()))
+    }
+
+    /// Ends the run if it has no core any more. A change of the members may have left the quorum to nodes that stay down.
+    #[cfg(feature = "harness")]
+    pub(crate) fn end_without_core(&mut self) {
+        if self.pick_core().is_none() {
+            self.ended.get_or_insert(Ending::Unavailable);
+        }
     }
 
     fn mark_core(&mut self) {

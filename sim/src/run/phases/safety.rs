@@ -63,7 +63,9 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         if !matches!(fault.what.family(), Family::Storage | Family::Operator) {
             self.tried.insert(i, true);
         }
-        if fault.what.family() != Family::Clock {
+        if let What::QuietHealing(quiet) = fault.what {
+            self.quiet_healing = self.quiet_healing.max(Some(quiet));
+        } else if fault.what.family() != Family::Clock {
             self.judge.sight_mut().marks.fault_began();
         }
         let hits_leader = leader.is_some_and(|leader| nodes.contains(&leader));

@@ -4,6 +4,7 @@
 //! Not here: the resolution of targets and the effects of faults ([`crate::run::faults`]).
 //! Read next: [`super::schema`], which contains faults.
 
+mod columns;
 mod cut;
 mod disk;
 mod fields;
@@ -46,79 +47,17 @@ pub enum Family {
     Operator,
 }
 
-/// Defines the kinds of faults, and one function for each column of the table.
-///
-/// A new kind also needs its effect (`strike` in `run/faults`) and a row in the guide. If no arena supports the effect yet,
-/// it needs a [`Capability`], too. The column `general` makes it a part of the general scenario.
-macro_rules! faults {
-    ($(
-        $(#[$doc:meta])*
-        $name:ident $body:tt = [$($kind:literal),+] in $family:ident {
-            $pattern:pat => {
-                kind: $is:expr,
-                is_instant: $instant:literal,
-                is_in_atlas: $atlas:literal,
-                asks_for: $capabilities:expr,
-                general: [$($general:literal),* $(,)?],
-                fields($fields:ident): $visit:expr,
-            }
-        }
-    )*) => {
-        /// The effect of a fault.
-        #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-        #[serde(deny_unknown_fields)]
-        #[non_exhaustive]
-        pub enum What {
-            $($(#[$doc])* $name $body,)*
-        }
-
-        #[expect(unused_variables, reason = "a column needs some of the fields")]
-        impl What {
-            /// The names of all kinds, as [`Self::kind`] returns them.
-            pub const KINDS: [&'static str; [$($($kind,)+)*].len()] = [$($($kind,)+)*];
-
-            /// The forms that [`Self::Anything`] draws from. `Met` stands for its target.
-            pub(crate) const GENERAL: &'static [&'static str] = &[$($($general,)*)*];
-
-            /// The stable name of its kind. Swarms switch off whole kinds, and summaries count by kind.
-            #[must_use]
-            pub const fn kind(&self) -> &'static str {
-                match self { $($pattern => $is,)* }
-            }
-
-            /// The part of the system that it hits.
-            #[must_use]
-            pub const fn family(&self) -> Family {
-                match self { $($pattern => Family::$family,)* }
-            }
-
-            /// True if it has no duration, and therefore no end.
-            #[must_use]
-            pub const fn is_instant(&self) -> bool {
-                match self { $($pattern => $instant,)* }
-            }
-
-            /// True if the atlas covers it, so that a scenario may place it outside.
-            #[must_use]
-            pub const fn is_in_atlas(&self) -> bool {
-                match self { $($pattern => $atlas,)* }
-            }
-
-            /// The capabilities that it uses, at least one. It takes effect if the arena has any of them.
-            #[must_use]
-            pub fn asks_for(&self) -> Vec<Capability> {
-                match self { $($pattern => Vec::from($capabilities),)* }
-            }
-
-            /// Visits its fields in their order.
-            pub(crate) fn visit(&mut self, visitor: &mut impl Fields) {
-                match self { $($pattern => { let $fields = visitor; $visit })* }
-            }
-        }
-    };
+/// The requests that a healed cluster does not get.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Quiet {
+    /// Only the clients that never write go on.
+    NoWrites,
+    /// No client goes on.
+    NoRequests,
 }
 
-faults! {
+columns::faults! {
     /// The process dies and is restarted at the end. Its writes survive in the page cache.
     Kill(Target) = ["kill"] in Process {
         Self::Kill(who) => {
@@ -867,6 +806,18 @@ faults! {
                     v.value("fate", delay, (Nanos(0), LATENCY_MAX));
                 }
             },
+        }
+    }
+
+    /// Clients leave at the end of the safety phase. The healed cluster must bring its replicas up to date without a new entry.
+    QuietHealing(Quiet) = ["quiet_healing"] in Process {
+        Self::QuietHealing(quiet) => {
+            kind: "quiet_healing",
+            is_instant: true,
+            is_in_atlas: false,
+            asks_for: [Capability::QuietHealing],
+            general: ["QuietHealing(NoWrites)"],
+            fields(v): {},
         }
     }
 

@@ -9,11 +9,11 @@ use squall_checkers::history::Outcome;
 use squall_checkers::model::kv::{Input, Output};
 use squall_raft::types::NodeId;
 
-use super::erased::Reply;
+use super::erased::{Asking, Reply};
 use super::system::OwnProtocol;
 use super::{Answer, Id, Operation, Request};
 use crate::plan;
-use crate::run::clients::{ClientAction, ClientContext, kv};
+use crate::run::clients::{ClientContext, kv};
 use crate::system::{Asked, Begin, Caller, Next, Turn};
 
 /// The knowledge of one client.
@@ -37,15 +37,18 @@ impl Caller<OwnProtocol> for Client {
         let input = kv::input(planned, self.seen.get(&planned.key).and_then(Option::as_ref));
         let request = Request { id: Id { client: turn.client.id, number: turn.number as u64 + 1 }, operation: operation(&input) };
         let is_query = request.operation.is_read();
+        let has_followers = turn.plan.engine.follower_reads && context.subject.claims.settings.contains(&"follower_reads");
+        let is_for_any = is_query && has_followers && turn.number.is_multiple_of(2);
+        let request = if is_for_any { Asking::Any(request) } else { Asking::Leader(request) };
         Begin::Ask(Asked { key: planned.key, input, is_query, request, invoked_at_ns: context.now_ns })
     }
 
     fn answered(
         &mut self,
-        turn: Turn<'_>,
+        _: Turn<'_>,
         asked: Option<&Asked<OwnProtocol>>,
-        (from, reply): (NodeId, Reply),
-        context: &mut ClientContext<'_, OwnProtocol>,
+        (_, reply): (NodeId, Reply),
+        _: &mut ClientContext<'_, OwnProtocol>,
     ) -> Next<OwnProtocol> {
         let Some(asked) = asked else { return Next::Nothing };
         let output = match reply {
@@ -53,11 +56,7 @@ impl Caller<OwnProtocol> for Client {
             Reply::Answer(Answer::Value(value)) => Output::Value(value.map(Bytes::from)),
             Reply::Answer(Answer::Changed(is_changed)) => Output::Changed(is_changed),
             Reply::Refusal => return Next::Over(Outcome::Fail),
-            Reply::Redirect(Some(leader)) if !(1..=turn.plan.nodes).contains(&leader) => {
-                let found = format!("node {from} sends a client to node {leader}, expected a node from 1 to {}", turn.plan.nodes);
-                context.wishes.push(ClientAction::Accuse { found });
-                return Next::Nothing;
-            }
+            Reply::Order { .. } => return Next::Nothing,
             Reply::Redirect(leader) => return Next::Elsewhere(leader.map(NodeId)),
         };
         if let Some(seen) = kv::seen(&asked.input, &output) {
@@ -66,6 +65,10 @@ impl Caller<OwnProtocol> for Client {
         let last_ns = if asked.is_query { &mut self.read_ns } else { &mut self.wrote_ns };
         *last_ns = Some(asked.invoked_at_ns).max(*last_ns);
         Next::Done { output, index: None }
+    }
+
+    fn suits_any_node(asking: &Asking) -> bool {
+        matches!(asking, Asking::Any(_))
     }
 
     fn may_repeat(protocol: &OwnProtocol, asked: &Asked<OwnProtocol>) -> bool {

@@ -1,40 +1,70 @@
 //! A user's protocol behind trait objects, so that an edit of it does not compile the simulator again.
 //!
-//! Records cross this border as RON texts, and messages as values of any type. Not here: the process around them (`node`).
+//! Records cross this border as CBOR, and messages as values of any type. Not here: the process around them (`node`).
 
 use std::any::Any;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 use std::marker::PhantomData;
 use std::rc::Rc;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
+use bytes::Bytes;
 use squall_raft::observation::RoleKind;
+use squall_raft::process::{Boot, RequestId};
 use squall_raft::types::LocalTime;
 
-use super::{Answer, Capability, Id, Io, Protocol, Request};
-use crate::scenario::{Nanos, Range};
+use super::raft::reports::Fact;
+use super::{Answer, Capability, Id, Ids, Io, Order, Protocol, Request};
+use crate::entropy::v1::mix;
+use crate::plan::Plan;
 
 /// The facts that a node may ask for during a call, and the actions that it has asked for.
 #[derive(Clone)]
 pub(crate) struct Context {
+    /// The node's id.
     pub me: u64,
     pub nodes: u64,
-    pub election_timeout: Range<Nanos>,
+    pub ids: Arc<[u64]>,
+    pub plan: Arc<Plan>,
     pub now: LocalTime,
     pub entropy: u64,
     /// The number of random numbers so far.
     pub draws: u64,
     pub wake_at: Option<LocalTime>,
     pub wishes: Vec<Wish>,
+    /// The last one of each report that counts only if it changes.
+    pub reported: [Option<Fact>; 4],
+}
+
+impl Context {
+    pub fn new(me: u64, ids: Arc<[u64]>, plan: Arc<Plan>, Boot { now, entropy, .. }: Boot) -> Self {
+        Self { me, nodes: plan.nodes, ids, plan, now, entropy, draws: 0, wake_at: None, wishes: Vec::new(), reported: [None; 4] }
+    }
+
+    pub fn random(&mut self) -> u64 {
+        self.draws += 1;
+        mix(self.entropy, self.draws, 0, 0, 0)
+    }
+
+    /// The number of the node with an id.
+    #[track_caller]
+    pub fn number(&self, id: u64) -> u64 {
+        let Some(place) = self.ids.iter().position(|known| *known == id) else {
+            panic!("node {} names node {id}, expected one of {:?}", self.me, self.ids)
+        };
+        place as u64 + 1
+    }
 }
 
 /// An action of a node.
 #[derive(Clone)]
 pub(crate) enum Wish {
     Send(u64, Letter),
-    Write(String),
+    Write(Bytes),
     Reply(Id, Reply),
+    /// The answer to the order of a fault.
+    Obeyed(RequestId, u32, bool),
     Report(Report),
 }
 
@@ -43,14 +73,15 @@ pub(crate) enum Wish {
 pub struct Letter {
     value: Rc<dyn Any>,
     pub(super) text: Rc<str>,
-    /// The first word of the text, which is the name of the variant in an enum.
     pub(super) kind: &'static str,
+    pub(super) size: u64,
 }
 
 impl Letter {
-    pub(super) fn of(message: impl Debug + 'static) -> Self {
+    pub(super) fn of<P: Protocol>(message: P::Message) -> Self {
         let text = format!("{message:?}");
-        Self { kind: kind_of(&text), text: text.into(), value: Rc::new(message) }
+        let (kind, size) = (P::kind(&message).unwrap_or_else(|| kind_of(&text)), P::size(&message).unwrap_or(text.len() as u64));
+        Self { kind, size, text: text.into(), value: Rc::new(message) }
     }
 }
 
@@ -65,22 +96,36 @@ fn kind_of(text: &str) -> &'static str {
     kinds.get(word).copied().unwrap_or_default()
 }
 
-/// An answer to a client.
+/// A request to a node.
+#[derive(Clone, Debug)]
+pub enum Asking {
+    Leader(Request),
+    /// A read that any node should answer.
+    Any(Request),
+    /// An order, behind the place of its fault in the plan.
+    Order(u32, Order),
+}
+
+/// An answer to a client or an operator.
 #[derive(Clone, Debug)]
 pub enum Reply {
     Answer(Answer),
     Redirect(Option<u64>),
     Refusal,
+    Order { fault: u32, has_begun: bool },
 }
 
 /// A report of a node about itself.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub enum Report {
     /// It has read its journal, which has so many records.
     Started(usize),
     /// It has this role in this epoch.
     Role(RoleKind, u64),
     Mark(&'static str),
+    Raft(Fact),
+    /// It cannot go on, for this reason.
+    Failed(String),
 }
 
 /// A call into a running node.
@@ -89,7 +134,8 @@ pub(crate) enum Call {
     Request(Request),
     Message(u64, Letter),
     Timer,
-    Written(String),
+    Written(Bytes),
+    Order(RequestId, u32, Order),
 }
 
 impl Call {
@@ -100,6 +146,7 @@ impl Call {
             Self::Message(..) => "in `message`",
             Self::Timer => "in `timer`",
             Self::Written(_) => "in `written`",
+            Self::Order(..) => "in `order`",
         }
     }
 }
@@ -113,6 +160,9 @@ pub(crate) trait Running: Any + Debug {
 #[derive(Clone, Copy)]
 pub(crate) struct Claims {
     pub deduplicates: bool,
+    pub is_raft: bool,
+    pub ids: Ids,
+    pub settings: &'static [&'static str],
     pub cannot: &'static [Capability],
     pub marks: &'static [&'static str],
 }
@@ -121,7 +171,7 @@ pub(crate) struct Claims {
 pub(crate) trait Code: Send + Sync {
     fn claims(&self) -> Claims;
 
-    fn start(&self, records: &[String], context: &mut Context) -> Box<dyn Running>;
+    fn start(&self, records: &[Bytes], context: &mut Context) -> Box<dyn Running>;
 
     fn invariant(&self, nodes: &[(u64, &dyn Running)]) -> Result<(), String>;
 }
@@ -131,11 +181,18 @@ pub(crate) struct Typed<P>(pub PhantomData<fn() -> P>);
 
 impl<P: Protocol> Code for Typed<P> {
     fn claims(&self) -> Claims {
-        Claims { deduplicates: P::DEDUPLICATES, cannot: P::CANNOT, marks: P::MARKS }
+        Claims {
+            deduplicates: P::DEDUPLICATES,
+            is_raft: P::RAFT,
+            ids: P::IDS,
+            settings: P::SETTINGS,
+            cannot: P::CANNOT,
+            marks: P::MARKS,
+        }
     }
 
-    fn start(&self, records: &[String], context: &mut Context) -> Box<dyn Running> {
-        Box::new(P::start(records.iter().map(|text| record::<P>(text)).collect(), &mut Io::new(context)))
+    fn start(&self, records: &[Bytes], context: &mut Context) -> Box<dyn Running> {
+        Box::new(P::start(records.iter().map(|bytes| record::<P>(bytes)).collect(), &mut Io::new(context)))
     }
 
     fn invariant(&self, nodes: &[(u64, &dyn Running)]) -> Result<(), String> {
@@ -154,11 +211,15 @@ impl<P: Protocol> Running for P {
                 self.message(from, message.clone(), io);
             }
             Call::Timer => self.timer(io),
-            Call::Written(text) => self.written(record::<P>(&text), io),
+            Call::Written(bytes) => self.written(record::<P>(&bytes), io),
+            Call::Order(ticket, fault, order) => {
+                let has_begun = self.order(order, io);
+                context.wishes.push(Wish::Obeyed(ticket, fault, has_begun));
+            }
         }
     }
 }
 
-fn record<P: Protocol>(text: &str) -> P::Record {
-    ron::from_str(text).unwrap_or_else(|error| panic!("the record {text:?} cannot be read back from RON: {}", error.code))
+fn record<P: Protocol>(bytes: &[u8]) -> P::Record {
+    ciborium::from_reader(bytes).unwrap_or_else(|error| panic!("a record cannot be read back from CBOR: {error}"))
 }

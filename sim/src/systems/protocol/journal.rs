@@ -1,12 +1,12 @@
-//! The journal of a node of a user's protocol: one file on the simulated disk, with a line for each record.
+//! The journal of a node of a user's protocol: one file on the simulated disk, with a frame for each record.
 //!
-//! A line begins with a checksum, which also covers all lines before it. A start keeps the lines up to the first wrong one, and writes
-//! them to a new file. So it relies on nothing that an earlier process has failed to sync. One operation is under way at a time.
-//! Not here: the meaning of the records.
+//! A frame begins with a checksum, which also covers all frames before it, and a length. A start keeps the frames up to the first wrong
+//! one, and writes them to a new file. So it relies on nothing that an earlier process has failed to sync. One operation is under
+//! way at a time. Not here: the meaning of the records.
 
 use std::collections::VecDeque;
 
-use bytes::Bytes;
+use bytes::{Buf, BufMut, Bytes};
 use squall_raft::digest::Digest;
 use squall_raft::process::{DiskError, DiskOp, DiskReply};
 
@@ -17,9 +17,9 @@ const NEW_FILE: &str = "journal.new";
 pub(super) enum Progress {
     Nothing,
     /// The start is over, and these records are durable.
-    Recovered(Vec<String>),
+    Recovered(Vec<Bytes>),
     /// These records have become durable.
-    Written(Vec<String>),
+    Written(Vec<Bytes>),
 }
 
 #[derive(Clone)]
@@ -28,8 +28,8 @@ pub(super) struct Journal {
     starting: VecDeque<DiskOp>,
     is_busy: bool,
     /// The records that the start has found, or that the present operation writes.
-    in_flight: Vec<String>,
-    waiting: Vec<String>,
+    in_flight: Vec<Bytes>,
+    waiting: Vec<Bytes>,
     /// The length of the file and the last checksum, with the records in flight.
     end: (u64, u64),
 }
@@ -40,7 +40,7 @@ impl Journal {
         Self { starting: starting.into(), is_busy: false, in_flight: Vec::new(), waiting: Vec::new(), end: (0, 0) }
     }
 
-    pub fn append(&mut self, record: String) {
+    pub fn append(&mut self, record: Bytes) {
         self.waiting.push(record);
     }
 
@@ -61,8 +61,8 @@ impl Journal {
         self.is_busy = false;
         match (self.starting.pop_front(), result) {
             (Some(DiskOp::Remove { .. }), Err(DiskError::NotFound)) => {}
-            (Some(DiskOp::Read { .. }), Err(DiskError::NotFound)) => self.rewrite(&[]),
-            (Some(DiskOp::Read { .. }), Ok(DiskReply::Bytes(bytes))) => self.rewrite(&bytes),
+            (Some(DiskOp::Read { .. }), Err(DiskError::NotFound)) => self.rewrite(Bytes::new()),
+            (Some(DiskOp::Read { .. }), Ok(DiskReply::Bytes(bytes))) => self.rewrite(bytes),
             (_, Err(error)) => return Err(error),
             (Some(DiskOp::SyncDir), Ok(_)) => return Ok(Progress::Recovered(std::mem::take(&mut self.in_flight))),
             (Some(_), Ok(_)) => {}
@@ -71,15 +71,16 @@ impl Journal {
         Ok(Progress::Nothing)
     }
 
-    /// Plans the new file with the intact lines of the old one.
-    fn rewrite(&mut self, bytes: &[u8]) {
+    /// Plans the new file with the intact frames of the old one.
+    fn rewrite(&mut self, mut bytes: Bytes) {
         let mut sum = 0;
-        let intact = |line: &[u8]| {
-            let (written, record) = str::from_utf8(line).ok()?.strip_suffix('\n')?.split_once(' ')?;
-            sum = checksum(sum, record);
-            (written == format!("{sum:x}")).then(|| record.to_owned())
+        let intact = || {
+            let (written, length) = (bytes.try_get_u64().ok()?, usize::try_from(bytes.try_get_u64().ok()?).ok()?);
+            let record = (1..=bytes.len()).contains(&length).then(|| bytes.split_to(length))?;
+            sum = Digest::of(sum, &record);
+            (written == sum).then_some(record)
         };
-        self.in_flight = bytes.split_inclusive(|byte| *byte == b'\n').map_while(intact).collect();
+        self.in_flight = std::iter::from_fn(intact).collect();
         let (write, rename) = (self.write(NEW_FILE), DiskOp::Rename { from: NEW_FILE.into(), to: FILE.into() });
         self.starting = [DiskOp::Create { file: NEW_FILE.into() }, write, rename, DiskOp::SyncDir].into();
     }
@@ -87,16 +88,14 @@ impl Journal {
     /// The operation that appends the records in flight to a file.
     fn write(&mut self, file: &str) -> DiskOp {
         let (offset, mut sum) = self.end;
-        let line = |record: &String| {
-            sum = checksum(sum, record);
-            format!("{sum:x} {record}\n")
-        };
-        let bytes = Bytes::from(self.in_flight.iter().map(line).collect::<String>());
+        let mut bytes = Vec::new();
+        for record in &self.in_flight {
+            sum = Digest::of(sum, record);
+            bytes.put_u64(sum);
+            bytes.put_u64(record.len() as u64);
+            bytes.put_slice(record);
+        }
         self.end = (offset + bytes.len() as u64, sum);
-        DiskOp::WriteSync { file: file.into(), offset, bytes }
+        DiskOp::WriteSync { file: file.into(), offset, bytes: bytes.into() }
     }
-}
-
-fn checksum(before: u64, record: &str) -> u64 {
-    Digest::of(before, &Bytes::copy_from_slice(record.as_bytes()))
 }

@@ -7,17 +7,20 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::Rc;
+use std::sync::Arc;
 
+use bytes::Bytes;
 use squall_raft::hash_encoding::{HashEncode, Sink};
 use squall_raft::process::{Boot, Effect, Effects, Input, Label, Lane, MessageLabel, OpId, Process, RequestId};
 use squall_raft::shared::SharedVec;
 use squall_raft::types::{LocalTime, NodeId};
 
-use super::erased::{Call, Context, Letter, Reply, Report, Running, Wish};
+use super::erased::{Asking, Call, Context, Letter, Reply, Report, Running, Wish};
 use super::journal::{Journal, Progress};
 use super::system::OwnProtocol;
-use super::{Id, Request};
-use crate::scenario::{Nanos, Range};
+use super::{Answer, Id};
+use crate::plan::Plan;
+use crate::run::sight::position;
 use crate::system::{Described, Gist, View};
 
 /// The most characters of a message or a state in a line of text.
@@ -28,8 +31,8 @@ const SHOWN_MAX: usize = 300;
 pub struct Config {
     pub(super) protocol: OwnProtocol,
     pub(super) me: u64,
-    pub(super) nodes: u64,
-    pub(super) election_timeout: Range<Nanos>,
+    pub(super) ids: Arc<[u64]>,
+    pub(super) plan: Arc<Plan>,
 }
 
 /// One process.
@@ -42,7 +45,7 @@ pub struct Host {
     /// The latest copy of each request that has no answer yet.
     open: BTreeMap<Id, RequestId>,
     /// The context and the records with which the node was started. `None` while the journal is being read.
-    start: Option<Rc<(Context, Vec<String>)>>,
+    start: Option<Rc<(Context, Vec<Bytes>)>>,
     calls: SharedVec<(LocalTime, Call)>,
     node: Unshared,
 }
@@ -58,6 +61,10 @@ impl Clone for Unshared {
 }
 
 impl Host {
+    pub(super) const fn id(&self) -> u64 {
+        self.context.me
+    }
+
     /// The user's node. `None` while the journal is being read.
     pub(super) fn node(&self) -> Option<&dyn Running> {
         let (context, records) = self.start.as_deref()?;
@@ -74,7 +81,7 @@ impl Host {
         Some(&**self.node.0.get_or_init(repeat))
     }
 
-    fn start(&mut self, records: Vec<String>) {
+    fn start(&mut self, records: Vec<Bytes>) {
         let first = self.context.clone();
         self.context.wishes.push(Wish::Report(Report::Started(records.len())));
         let node = self.protocol.guard.call("in `start`", || self.protocol.code.start(&records, &mut self.context));
@@ -89,7 +96,11 @@ impl Host {
         self.protocol.guard.call(call.place(), || node.call(call, &mut self.context));
     }
 
-    fn take_request(&mut self, ticket: RequestId, request: Request) {
+    fn take_request(&mut self, ticket: RequestId, asking: Asking) {
+        let request = match asking {
+            Asking::Leader(request) | Asking::Any(request) => request,
+            Asking::Order(fault, order) => return self.call(Call::Order(ticket, fault, order)),
+        };
         self.open.insert(request.id, ticket);
         match self.start {
             Some(_) => self.call(Call::Request(request)),
@@ -107,6 +118,7 @@ impl Host {
                         out.push(Effect::Reply { to, reply });
                     }
                 }
+                Wish::Obeyed(to, fault, has_begun) => out.push(Effect::Reply { to, reply: Reply::Order { fault, has_begun } }),
                 Wish::Report(report) => out.observe(report),
             }
         }
@@ -120,17 +132,16 @@ impl Host {
 impl Process for Host {
     type Config = Config;
     type Message = Letter;
-    type Request = Request;
+    type Request = Asking;
     type Reply = Reply;
     type Observation = Report;
 
-    fn boot(Config { protocol, me, nodes, election_timeout }: Config, boot: Boot, out: &mut Effects<Self>) -> Self {
-        let Boot { now, entropy, number } = boot;
+    fn boot(Config { protocol, me, ids, plan }: Config, boot: Boot, out: &mut Effects<Self>) -> Self {
         let mut host = Self {
             protocol,
-            context: Context { me, nodes, election_timeout, now, entropy, draws: 0, wake_at: None, wishes: Vec::new() },
+            context: Context::new(me, ids, plan, boot),
             journal: Journal::new(),
-            last_op: OpId { boot: number, seq: 0 },
+            last_op: OpId { boot: boot.number, seq: 0 },
             open: BTreeMap::new(),
             start: None,
             calls: SharedVec::default(),
@@ -147,7 +158,7 @@ impl Process for Host {
                 self.context.wake_at = None;
                 self.call(Call::Timer);
             }
-            Input::Message { from, message } => self.call(Call::Message(from.0, message)),
+            Input::Message { from, message } => self.call(Call::Message(self.context.ids[position(from.0)], message)),
             Input::Request { id, request } => self.take_request(id, request),
             Input::Requests(requests) => requests.into_iter().for_each(|(id, request)| self.take_request(id, request)),
             Input::DiskDone { result, .. } => match self.journal.done(result) {
@@ -170,8 +181,13 @@ impl Described for Host {
         shortened(&message.text)
     }
 
-    fn request(request: &Request) -> impl fmt::Display {
-        shortened(&format!("#{} {:?}", request.id.number, request.operation))
+    fn request(asking: &Asking) -> impl fmt::Display {
+        match asking {
+            Asking::Leader(request) | Asking::Any(request) => {
+                shortened(&format!("#{} {:?}", request.id.number, request.operation))
+            }
+            Asking::Order(_, order) => format!("order {order:?}"),
+        }
     }
 
     fn reply(reply: &Reply) -> impl fmt::Display {
@@ -183,6 +199,8 @@ impl Described for Host {
             Report::Started(records) => format!("has read {records} records"),
             Report::Role(role, epoch) => format!("is {role} of epoch {epoch}"),
             Report::Mark(name) => format!("reaches the mark {name}"),
+            Report::Raft(fact) => fact.to_string(),
+            Report::Failed(error) => format!("fails: {}", shortened(error)),
         }
     }
 
@@ -190,12 +208,13 @@ impl Described for Host {
         match *report {
             Report::Started(_) => Gist::Recovered(0, (0, 0)),
             Report::Role(role, epoch) => Gist::Role(role, epoch),
-            Report::Mark(_) => Gist::Rare,
+            Report::Mark(_) | Report::Failed(_) => Gist::Rare,
+            Report::Raft(fact) => fact.gist(),
         }
     }
 
     fn payload_bytes(message: &Letter) -> u64 {
-        message.text.len() as u64
+        message.size
     }
 
     fn view(&self, _: Option<LocalTime>) -> Option<View> {
@@ -229,15 +248,32 @@ impl HashEncode for Letter {
     }
 }
 
-/// These types enter the trace hash by their `Debug` text.
-macro_rules! hash_as_text {
-    ($($type:ty),+) => {$(
-        impl HashEncode for $type {
-            fn encode<S: Sink>(&self, sink: &mut S) {
-                sink.bytes(format!("{self:?}").as_bytes());
+impl HashEncode for Asking {
+    fn encode<S: Sink>(&self, sink: &mut S) {
+        match self {
+            // The plan and the earlier answers decide the operation.
+            Self::Leader(request) | Self::Any(request) => {
+                [request.id.client, request.id.number].into_iter().for_each(|n| sink.u64(n))
             }
+            Self::Order(..) => sink.bytes(format!("{self:?}").as_bytes()),
         }
-    )+};
+    }
 }
 
-hash_as_text!(Request, Reply, Report);
+impl HashEncode for Reply {
+    fn encode<S: Sink>(&self, sink: &mut S) {
+        match self {
+            Self::Answer(Answer::Value(Some(value))) => sink.bytes(value.as_bytes()),
+            _ => sink.bytes(format!("{self:?}").as_bytes()),
+        }
+    }
+}
+
+impl HashEncode for Report {
+    fn encode<S: Sink>(&self, sink: &mut S) {
+        match if let Self::Raft(fact) = self { fact.numbers() } else { None } {
+            Some(numbers) => numbers.into_iter().for_each(|number| sink.u64(number)),
+            None => sink.bytes(format!("{self:?}").as_bytes()),
+        }
+    }
+}

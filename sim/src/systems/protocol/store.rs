@@ -84,3 +84,37 @@ impl Store {
         Answer::Done
     }
 }
+
+/// A [`Store`] that carries out each write once, however often it is in the log. It suits a protocol that
+/// [deduplicates](super::Protocol::DEDUPLICATES).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Replica {
+    store: Store,
+    /// For each client and each 32 of its numbers: two bits for each write, which say that it was done and has changed a value.
+    done: BTreeMap<(u64, u64), u64>,
+    digest: u64,
+}
+
+impl Replica {
+    /// Answers a read, or carries out a write. A repeated write gets its first answer.
+    pub fn apply(&mut self, Request { id, operation }: &Request) -> Answer {
+        if operation.is_read() {
+            return self.store.apply(operation);
+        }
+        self.digest = crate::entropy::v1::mix(self.digest, id.client, id.number, 0, 0);
+        let (bits, shift) = (self.done.entry((id.client, id.number / 32)).or_default(), id.number % 32 * 2);
+        if *bits >> shift & 1 == 0 {
+            *bits |= if self.store.apply(operation) == Answer::Changed(true) { 3 } else { 1 } << shift;
+        }
+        match operation {
+            Operation::Cas { .. } | Operation::Delete { .. } => Answer::Changed(*bits >> shift & 2 != 0),
+            _ => Answer::Done,
+        }
+    }
+
+    /// A hash of the ids of all writes so far, in their order.
+    #[must_use]
+    pub const fn digest(&self) -> u64 {
+        self.digest
+    }
+}

@@ -14,22 +14,24 @@ use squall_raft::types::NodeId;
 
 use super::Capability;
 use super::caller::Client;
-use super::erased::{Claims, Code, Report};
+use super::erased::{Claims, Code, Reply, Report, Running};
 use super::node::{Config, Host};
+use super::raft::judge::RaftJudge;
+use super::raft::{demands, orders};
 use crate::arena::Arena;
 use crate::campaign::single::How;
 use crate::harness::guard::Guard;
 use crate::plan::Plan;
+use crate::run::faults::actions::Action;
 use crate::run::settings::{self, SettingsError};
 use crate::run::sight::Sight;
 use crate::run::{Parts, Run};
-use crate::scenario::{Nanos, What};
-use crate::system::{Judging, Standing, System, Watcher, words_of};
+use crate::scenario::{Event, Mark, Nanos, What};
+use crate::system::{At, Judging, Standing, System, Watcher, words_of};
 use crate::world::{Observer, WorldEvent};
 
-/// The faults that no protocol meets. They need our engine's messages, files or operators, or damage that a journal cannot survive.
-const NEVER: [Capability; 12] = [
-    Capability::MessageKinds,
+/// The faults that no protocol meets. They need our engine's files, or damage that a journal cannot survive.
+const NEVER: [Capability; 7] = [
     Capability::LyingFsync,
     Capability::BitRot,
     Capability::RotAt,
@@ -37,11 +39,11 @@ const NEVER: [Capability; 12] = [
     Capability::Wipe,
     Capability::Renewal,
     Capability::Slip,
-    Capability::Campaign,
-    Capability::HandOver,
-    Capability::Members,
-    Capability::Snapshot,
 ];
+
+/// The faults that only a Raft meets.
+const OF_RAFT: [Capability; 5] =
+    [Capability::MessageKinds, Capability::Campaign, Capability::HandOver, Capability::Members, Capability::Snapshot];
 
 /// A protocol, for the runs of one seed.
 #[derive(Clone)]
@@ -62,7 +64,7 @@ impl OwnProtocol {
     }
 
     pub(crate) fn cannot(&self) -> Vec<Capability> {
-        [&NEVER, self.claims.cannot].concat()
+        [&NEVER[..], if self.claims.is_raft { &[] } else { &OF_RAFT }, self.claims.cannot].concat()
     }
 }
 
@@ -70,6 +72,7 @@ impl OwnProtocol {
 #[derive(Clone)]
 pub struct Judge {
     sight: Sight,
+    pub(super) raft: RaftJudge,
     guard: Arc<Guard>,
 }
 
@@ -84,15 +87,31 @@ impl Judging<Host> for Judge {
 }
 
 impl Observer<Host> for Judge {
-    fn event(&mut self, at_ns: u64, _: u64, event: WorldEvent<'_, Host>) {
-        if let WorldEvent::Observed { node: NodeId(node), observation } = event {
-            let before = self.sight.cluster.get(node).map(|view| (view.role, view.term));
-            match *observation {
-                Report::Started(_) => self.sight.came_up(node, 0),
-                Report::Role(role, epoch) if before != Some((role, epoch)) => self.sight.became(node, epoch, role),
-                Report::Role(..) => {}
+    fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, Host>) {
+        let (at, sight) = (|NodeId(node)| At { ns: at_ns, event: number, node }, &mut self.sight);
+        match event {
+            WorldEvent::Observed { node: id @ NodeId(node), observation } => match *observation {
+                Report::Started(_) => sight.came_up(node, 0),
+                Report::Role(role, epoch)
+                    if sight.cluster.get(node).is_some_and(|view| (view.role, view.term) == (role, epoch)) => {}
+                Report::Role(role, epoch) => sight.became(node, epoch, role),
                 Report::Mark(name) => _ = self.guard.marks().insert(name.to_owned()),
+                Report::Raft(fact) => self.raft.reported(at(id), fact, sight),
+                Report::Failed(ref error) => {
+                    sight
+                        .found_by("halts", Some(Violation::new(Property::Recoverability, format!("node {node} fails: {error}"))));
+                }
+            },
+            WorldEvent::Killed { node, .. } | WorldEvent::PowerLost { node, .. } | WorldEvent::Halted { node, .. } => {
+                self.raft.stopped(at(node), sight);
             }
+            WorldEvent::Sent { from, message, .. } if message.kind == "snapshot" => {
+                sight.happened(Event::SnapshotPartSent, from.0)
+            }
+            WorldEvent::Delivered { to, message, .. } if message.kind == "snapshot" => {
+                sight.happened(Event::SnapshotPartReceived, to.0);
+            }
+            _ => {}
         }
         self.sight.event(at_ns, &event);
     }
@@ -113,16 +132,24 @@ impl System for OwnProtocol {
     ) -> Result<Run<Self, A>, SettingsError> {
         let (mut plan, cannot) = (Arc::unwrap_or_clone(plan), self.cannot());
         let mut ignored = leave_out_conditions(&mut plan, &cannot);
-        ignored.extend(plan.engine.changed().into_iter().filter(|name| *name != "election_timeout"));
-        let (nodes, election_timeout) = (plan.nodes, plan.engine.election_timeout);
-        let nodes = (1..=nodes).map(|me| (NodeId(me), Config { protocol: self.clone(), me, nodes, election_timeout })).collect();
+        ignored.extend(
+            plan.engine.changed().into_iter().filter(|name| *name != "election_timeout" && !self.claims.settings.contains(name)),
+        );
+        ignored.extend((self.claims.is_raft && demands::end_partial_faults(&mut plan)).then_some("permanent"));
+        let (ids, plan) = (Arc::<[u64]>::from(self.claims.ids.draw(plan.seed, plan.nodes)), Arc::new(plan));
+        let config = |me| Config { protocol: self.clone(), me, ids: Arc::clone(&ids), plan: Arc::clone(&plan) };
+        let nodes = (1..).map(NodeId).zip(ids.iter().copied().map(config)).collect();
         let mut settings = settings::world(&plan);
         if !self.claims.deduplicates {
             settings.client_links.duplicate_ppm = 0;
         }
         let parts = Parts { system: self.clone(), state: (), nodes, settings, cannot };
-        let judge = |plan: &Plan, watch| Judge { sight: Sight::new(plan, watch), guard: Arc::clone(&self.guard) };
-        let (mut run, outputs) = Run::assemble(Arc::new(plan), how.options, parts, judge);
+        let judge = |plan: &Plan, watch| Judge {
+            sight: Sight::new(plan, watch),
+            raft: RaftJudge::new(plan.nodes),
+            guard: Arc::clone(&self.guard),
+        };
+        let (mut run, outputs) = Run::assemble(plan, how.options, parts, judge);
         run.faults.ignores(ignored);
         run.begin(outputs, observer);
         Ok(run)
@@ -142,53 +169,76 @@ impl System for OwnProtocol {
     }
 
     fn audit<A: Arena<Host>>(run: &mut Run<Self, A>) {
-        let found = judge_nodes(run, 1, &[]).err().map(|found| Violation::new(Property::StateMachineSafety, found));
+        let found =
+            judge_nodes(run, 1, Vec::with_capacity(8)).err().map(|found| Violation::new(Property::StateMachineSafety, found));
         run.sight_mut().found_by("invariant", found);
     }
 
+    fn act<A: Arena<Host>>(run: &mut Run<Self, A>, action: &Action, observer: &mut Watcher<'_, Self>) {
+        if let Action::Order { fault, to, order } = action {
+            orders::give(run, (*fault, *to, order), observer);
+        }
+    }
+
+    fn order_answered<A: Arena<Host>>(run: &mut Run<Self, A>, _: NodeId, reply: &Reply) {
+        if let Reply::Order { fault, has_begun } = *reply {
+            *run.tried.entry(fault).or_default() |= has_begun;
+            run.sight_mut().marks.hit_if(!has_begun, Mark::OrderRefused);
+        }
+    }
+
     fn voters<A: Arena<Host>>(run: &Run<Self, A>) -> Vec<Configuration> {
-        Vec::from_iter(Configuration::of_voters(run.arena.node_ids()))
+        (1..=run.plan.nodes).map(|node| run.judge.raft.node(node).members.configuration()).collect()
     }
 
     fn progress<A: Arena<Host>>(run: &Run<Self, A>) -> u64 {
-        run.totals.completed - run.totals.reads
+        if run.system.claims.is_raft { run.judge.raft.commit } else { run.totals.completed - run.totals.reads }
     }
 
     fn lets_clients_stop<A: Arena<Host>>(run: &Run<Self, A>) -> bool {
         unserved(run).is_none() || run.clients.iter().all(crate::run::clients::Client::is_finished)
     }
 
-    fn standing<A: Arena<Host>>(run: &mut Run<Self, A>, _: &mut Watcher<'_, Self>) -> Standing {
+    fn standing<A: Arena<Host>>(run: &mut Run<Self, A>, observer: &mut Watcher<'_, Self>) -> Standing {
+        let is_raft = run.system.claims.is_raft;
+        if is_raft {
+            demands::direct_clients(run);
+        }
+        if is_raft && run.arena.now() >= run.quiet_at_ns {
+            run.end_without_core();
+            demands::retire_former_members(run, observer);
+        }
         let bound_ns = run.plan.settle_election_timeouts.saturating_mul(run.plan.engine.election_timeout.high.0);
         let open = || run.clients.iter().find_map(|client| Some((client.id(), client.unanswered()?.0 + 1)));
-        let missing = unserved(run).map(|kind| format!("no {kind} that began after the healing is answered"));
+        let missing = is_raft.then(|| demands::missing(run)).flatten();
+        let missing = missing.or_else(|| unserved(run).map(|kind| format!("no {kind} that began after the healing is answered")));
         let missing =
             missing.or_else(|| open().map(|(client, number)| format!("operation {number} of client {client} has no outcome")));
         let violation =
             |what| Violation::new(Property::Liveness, format!("{} after the faults have ended, {what}", Nanos(bound_ns)));
         Standing {
             verdict: missing.map(violation).map_or(Ok(()), Err),
-            is_overdue: run.arena.now() - run.healed_at_ns >= bound_ns,
+            is_overdue: run.arena.now() - run.healed_at_ns >= bound_ns && !(is_raft && demands::is_catching_up(run, bound_ns)),
         }
     }
 }
 
 /// Checks the protocol's invariant. An arena lends one node at a time, so this collects them from the number `next` on by recursion.
-fn judge_nodes<A: Arena<Host>>(
-    run: &Run<OwnProtocol, A>,
-    next: u64,
-    before: &[(u64, &dyn super::erased::Running)],
-) -> Result<(), String> {
+fn judge_nodes<A: Arena<Host>>(run: &Run<OwnProtocol, A>, next: u64, mut before: Vec<(u64, &dyn Running)>) -> Result<(), String> {
     if next > run.plan.nodes {
-        return run.system.guard.call("in `invariant`", || run.system.code.invariant(before));
+        return run.system.guard.call("in `invariant`", || run.system.code.invariant(&before));
     }
-    let with_it = |host: &Host| Some(judge_nodes(run, next + 1, &[before, &[(next, host.node()?)]].concat()));
+    let with_it = |host: &Host| {
+        let (node, mut all) = (host.node()?, std::mem::take(&mut before));
+        all.push((host.id(), node));
+        Some(judge_nodes(run, next + 1, all))
+    };
     run.arena.with_process(NodeId(next), with_it).flatten().unwrap_or_else(|| judge_nodes(run, next + 1, before))
 }
 
 /// The kind of operation, if any, that clients have tried since the healing without a single answer.
 fn unserved<A: Arena<Host>>(run: &Run<OwnProtocol, A>) -> Option<&'static str> {
-    let is_late = |at_ns: Option<u64>| at_ns >= Some(run.healed_at_ns);
+    let is_late = |at_ns: Option<u64>| at_ns > Some(run.healed_at_ns);
     let is_served = |is_read| {
         run.clients
             .iter()

@@ -5,8 +5,9 @@
 mod logs;
 mod own_terms;
 
-use squall_checkers::raft::{Observation, RaftChecker};
+use squall_checkers::raft::{Observation, RaftChecker, Role};
 use squall_checkers::violation::Violation;
+use squall_raft::observation::RoleKind;
 
 use self::logs::Logs;
 use self::own_terms::OwnTerms;
@@ -50,5 +51,14 @@ impl AnyRaft {
             self.logs.see(seen, sight);
             sight.found(self.checks.judge(at, seen, &()));
         }
+    }
+}
+
+pub(crate) const fn role_of(role: RoleKind) -> Role {
+    match role {
+        // A pre-candidate has made no promise and has not raised its term. To the checkers it is a follower.
+        RoleKind::Follower | RoleKind::PreCandidate => Role::Follower,
+        RoleKind::Candidate => Role::Candidate,
+        RoleKind::Leader => Role::Leader,
     }
 }

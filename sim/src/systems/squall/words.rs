@@ -11,6 +11,7 @@ use squall_raft::node::Node;
 use squall_raft::node::request::{Reply, Request};
 use squall_raft::observation::{Audience, Observation};
 use squall_raft::process::Label as _;
+use squall_raft::server::codec;
 use squall_raft::types::{LocalTime, NodeId};
 
 use crate::run::text::{Clients, name_of};
@@ -55,6 +56,11 @@ impl<M: StateMachine> Described for Node<M> {
 
     fn payload_bytes(message: &Message) -> u64 {
         message.payload_bytes()
+    }
+
+    fn wire_bytes(message: &Message) -> u64 {
+        let mut bytes = bytes::BytesMut::new();
+        codec::encode_message(message, &codec::Limits::default(), &mut bytes).map_or(0, |()| bytes.len() as u64)
     }
 
     fn view(&self, now: Option<LocalTime>) -> Option<View> {

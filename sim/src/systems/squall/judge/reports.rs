@@ -2,13 +2,14 @@
 //!
 //! Not here: messages, disks and processes, which need no report ([`super::Judge`]).
 
-use squall_checkers::raft::{Observation as Seen, Role};
+use squall_checkers::raft::Observation as Seen;
 use squall_raft::observation::{Observation, Refusal, RoleKind};
 use squall_raft::types::{LogIndex, SessionId};
 
 use super::{Fact, Judge, position};
 use crate::scenario::{Event, Mark};
 use crate::system::At;
+use crate::systems::raft::role_of;
 
 impl Judge {
     /// Passes an observation on. The cluster still shows the node's previous state to the checks.
@@ -224,13 +225,4 @@ const fn is_rare(observation: &Observation) -> bool {
             | StatePersisted { .. }
             | Truncated { .. }
     )
-}
-
-const fn role_of(role: RoleKind) -> Role {
-    match role {
-        // A pre-candidate has made no promise and has not raised its term. To the checkers it is a follower.
-        RoleKind::Follower | RoleKind::PreCandidate => Role::Follower,
-        RoleKind::Candidate => Role::Candidate,
-        RoleKind::Leader => Role::Leader,
-    }
 }

@@ -50,7 +50,9 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
             self.state.backlog = self.state.backlog.max(self.commit_index());
         }
         let facts = facts(self);
-        if !facts.committed_since_heal {
+        // After a quiet healing, the cluster gets its next write only when it has met all other demands.
+        let is_well = || EndOfRun { committed_since_heal: true, ..facts.clone() }.judge().is_ok();
+        if !facts.committed_since_heal && (self.quiet_healing.is_none() || is_well()) {
             self.probe(observer);
         }
         Standing { verdict: facts.judge().and_then(|()| unmended(self)), is_overdue: facts.is_overdue() }

@@ -1,0 +1,8 @@
+//! The additions for a protocol that is a Raft: its reports, their judge, its operators, and the demands on a healed cluster.
+//!
+//! Not here: the rules of the paper, which judge our own engine too (`systems::raft`).
+
+pub(super) mod demands;
+pub(super) mod judge;
+pub(super) mod orders;
+pub(super) mod reports;
