@@ -130,11 +130,16 @@ impl Ignored {
     ///
     /// A pattern of another form. Guessing its meaning could hide files from every rule.
     pub fn parse(text: &str) -> io::Result<Self> {
-        // Released programs and scenarios stay as they were written, and two examples have the manifests of users, so no rule applies.
+        // Released programs and scenarios stay as they were written, and other packages have the manifests of users, so no rule applies.
         let of_users = [
             "ci/released/counter",
             "ci/released/examples",
             "ci/released/scenarios",
+            "ci/engines/Cargo.toml",
+            "ci/engines/findings/Cargo.toml",
+            "ci/engines/newest/Cargo.toml",
+            "ci/engines/openraft/Cargo.toml",
+            "ci/engines/raft-rs/Cargo.toml",
             "sim/examples/bank/Cargo.toml",
             "sim/examples/primary-backup/Cargo.toml",
         ];

@@ -1,18 +1,5 @@
-//! Another engine, in a bare event loop and on madsim, for comparison with Squall.
+//! Squall and raft-rs as three nodes in one process, without links, clocks and disks.
 //!
-//! A peer gets the best conditions that a bench can offer: messages in memory, a disk that never fails, no trace, no checkers,
-//! and the cheapest random generator.
-//! Not here: the measurements (`benches/peers`). Read next: the modules in the order of their declaration.
-
-pub mod node;
-
-pub mod queue;
-
-pub mod links;
-
-pub mod cluster;
+//! Not here: the measurements (`benches/peers`), and the engines in the simulator (`ci/engines`).
 
 pub mod trio;
-
-#[cfg(madsim)]
-pub mod streams;

@@ -21,6 +21,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("sim", &["squall-raft", "squall-ctl", "squall-checkers", "squall-sim"]),
     // This entry comes before `ci`, which contains its folder. It measures the product.
     ("ci/peers", &["squall-raft", "squall-sim"]),
+    // Likewise. Its findings stand without Squall, and its adapters use the simulator as any user does.
+    ("ci/engines/findings", &[]),
+    ("ci/engines", &["squall-sim"]),
     // Likewise. It measures the handle beside etcd.
     ("ci/etcd", &["squall-raft", "squall-services"]),
     // Likewise. It judges mutants of the engine.
@@ -30,8 +33,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("ci", &[]),
 ];
 
-/// Simulators that override libc in every binary that links them. `ci/peers` links them through `sim`, and measures a peer on
-/// one.
+/// Simulators that override libc in every binary that links them.
 const ONLY_IN_SIM: &[&str] = &["madsim", "madsim-tokio", "turmoil"];
 
 /// Checks that no table of a manifest contains a forbidden dependency on a workspace crate.
@@ -84,7 +86,7 @@ fn allowed(folder: &str) -> Option<&'static [&'static str]> {
 }
 
 fn bound_to_sim(folder: &str, package: &str) -> bool {
-    !["sim", "ci/peers"].contains(&folder) && ONLY_IN_SIM.contains(&package)
+    folder != "sim" && ONLY_IN_SIM.contains(&package)
 }
 
 fn expected(folder: &str, allowed: &[&str]) -> String {

@@ -1,12 +1,8 @@
-//! Squall's arenas compared with raft-rs, in a bare event loop and on madsim: `cargo bench -p squall-peers`.
+//! Squall's engine compared with raft-rs: `cargo bench -p squall-peers`.
 //!
 //! All contenders of a row take turns in one process, one at a time. Only the CPU time of the working thread is measured.
-//! Read next: `rows`, the list of measurements; `peer` and `ours`, their implementations; `report`.
+//! Read next: `rows`, the list of measurements; `trio` and `reads`, their implementations; `report`.
 
-#[path = "../../../../sim/benches/world/load.rs"]
-mod load;
-mod ours;
-mod peer;
 mod reads;
 mod report;
 mod rows;

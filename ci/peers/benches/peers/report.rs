@@ -14,11 +14,9 @@ pub fn print(rows: &Rows) {
     for (row, measured) in rows {
         println!("\n{} ({}; lowest and highest of {} rounds)", row.name, row.unit, measured[0].samples.len());
         for contender in measured {
-            let (low, figure, high) = contender.figures(row);
-            let counted = [(contender.messages(row), "messages"), (contender.operations(row), "operations")];
-            let mut counted: Vec<String> =
-                counted.iter().filter(|(count, _)| count != "0.00").map(|(count, what)| format!("{count} {what}")).collect();
-            if let Some((message, other)) = contender.allocations(row) {
+            let (low, figure, high) = contender.figures();
+            let mut counted = vec![format!("{} messages", contender.messages())];
+            if let Some((message, other)) = contender.allocations() {
                 counted.extend(message.map(|message| format!("{message} allocations per message")));
                 counted.push(format!("{other} allocations"));
             }
@@ -27,7 +25,7 @@ pub fn print(rows: &Rows) {
         }
         for contender in measured.iter().filter(|contender| !contender.is_peer) {
             for peer in measured.iter().filter(|peer| peer.is_peer) {
-                println!("  {:<36}{:>10}  times {}", contender.name, ratio(row, contender, peer), peer.name);
+                println!("  {:<36}{:>10}  times {}", contender.name, ratio(contender, peer), peer.name);
             }
         }
     }
@@ -49,14 +47,14 @@ fn of_row(row: &Row, measured: &[Measured]) -> Value {
     let contenders: Vec<Value> = measured
         .iter()
         .map(|contender| {
-            let (low, figure, high) = contender.figures(row);
-            let allocations = contender.allocations(row);
+            let (low, figure, high) = contender.figures();
+            let allocations = contender.allocations();
             let peers = measured.iter().filter(|peer| peer.is_peer && !contender.is_peer);
             let ratios: serde_json::Map<_, _> =
-                peers.map(|peer| (peer.name.to_owned(), number(&ratio(row, contender, peer)))).collect();
+                peers.map(|peer| (peer.name.to_owned(), number(&ratio(contender, peer)))).collect();
             json!({
                 "name": contender.name, "peer": contender.is_peer, "median": figure, "lowest": low, "highest": high,
-                "messages": number(&contender.messages(row)), "operations": number(&contender.operations(row)),
+                "messages": number(&contender.messages()),
                 "allocations_per_message": allocations.as_ref().and_then(|(message, _)| message.as_deref()).map_or(Value::Null, number),
                 "allocations": allocations.as_ref().map_or(Value::Null, |(_, other)| number(other)), "ratios": ratios,
             })
@@ -65,40 +63,32 @@ fn of_row(row: &Row, measured: &[Measured]) -> Value {
     json!({ "name": row.name, "unit": row.unit, "counted_per": row.per, "contenders": contenders })
 }
 
-fn ratio(row: &Row, contender: &Measured, peer: &Measured) -> String {
-    decimal(contender.figures(row).1, peer.figures(row).1)
+fn ratio(contender: &Measured, peer: &Measured) -> String {
+    decimal(contender.figures().1, peer.figures().1)
 }
 
 impl Measured {
     /// The lowest, the median and the highest rate.
-    fn figures(&self, row: &Row) -> (u64, u64, u64) {
-        let rate = |amount: u64, cpu_ns: u64| u128::from(amount) * u128::from(row.scale) / u128::from(cpu_ns);
+    fn figures(&self) -> (u64, u64, u64) {
+        let rate = |amount: u64, cpu_ns: u64| u128::from(amount) * 1_000_000_000 / u128::from(cpu_ns);
         let rates = self.samples.iter().map(|sample| rate(sample.work.amount, sample.cpu_ns));
         let mut rates: Vec<u64> = rates.map(|rate| u64::try_from(rate).unwrap_or(u64::MAX)).collect();
         rates.sort_unstable();
         (rates[0], rates[rates.len() / 2], rates[rates.len() - 1])
     }
 
-    fn messages(&self, row: &Row) -> String {
-        self.per(row, |work| work.messages)
-    }
-
-    fn operations(&self, row: &Row) -> String {
-        self.per(row, |work| work.operations)
-    }
-
     /// The mean allocations per message, if there was any, and per unit of the row; `None` if they were not counted.
-    fn allocations(&self, row: &Row) -> Option<(Option<String>, String)> {
+    fn allocations(&self) -> Option<(Option<String>, String)> {
         let sum = |of: fn(&Work) -> Option<u64>| self.samples.iter().map(|sample| of(&sample.work)).sum::<Option<u64>>();
         let asked = sum(|work| work.allocations)?;
         let (messages, amount) = (sum(|work| Some(work.messages))?, sum(|work| Some(work.amount))?);
-        Some(((messages > 0).then(|| decimal(asked, messages)), decimal(asked, amount / row.per_amount)))
+        Some(((messages > 0).then(|| decimal(asked, messages)), decimal(asked, amount)))
     }
 
-    /// The mean count per unit of the row: a commit, a virtual second or a run.
-    fn per(&self, row: &Row, of: fn(&Work) -> u64) -> String {
+    /// The mean number of messages per unit of the row.
+    fn messages(&self) -> String {
         let sum = |of: fn(&Work) -> u64| self.samples.iter().map(|sample| of(&sample.work)).sum::<u64>();
-        decimal(sum(of), sum(|work| work.amount) / row.per_amount)
+        decimal(sum(|work| work.messages), sum(|work| work.amount))
     }
 }
 

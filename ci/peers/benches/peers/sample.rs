@@ -2,19 +2,15 @@
 
 use squall_sim::campaign::sweep::cpu_ns;
 
-/// An amount of work (commits, virtual nanoseconds or runs) and its messages.
+/// An amount of work (proposals or reads) and its messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Work {
     /// The amount, in the unit of the row.
     pub amount: u64,
-    /// The messages between nodes, including lost ones.
+    /// The messages between nodes.
     pub messages: u64,
-    /// In a run: committed proposals, or completed operations of clients. Otherwise 0.
-    pub operations: u64,
     /// Allocations and reallocations; `None` if the row does not count them.
     pub allocations: Option<u64>,
-    /// The CPU time on a separate thread; 0 if there was none.
-    pub apart_ns: u64,
     /// The CPU time of this thread that is not counted.
     pub left_out_ns: u64,
 }
@@ -25,23 +21,12 @@ pub fn allocations() -> u64 {
     asked.allocs + asked.reallocs
 }
 
-/// Runs `work` on a fresh thread. A run on madsim needs one, because madsim keeps state per thread.
-///
-/// # Panics
-/// If that thread panics.
-#[cfg(madsim)]
-pub fn apart(work: impl FnOnce() -> Work + Send + 'static) -> Work {
-    #[expect(clippy::disallowed_methods, reason = "one thread for one run; the run itself has no other")]
-    let thread = std::thread::spawn(work);
-    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-}
-
 /// Work and its CPU time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Sample {
     /// The work.
     pub work: Work,
-    /// The CPU time of this thread, and of the threads that it waited for.
+    /// The CPU time of this thread.
     pub cpu_ns: u64,
 }
 
@@ -51,15 +36,13 @@ impl Sample {
         let first_seed = u64::try_from(round).unwrap_or(0) * repeats + 1;
         let (mut done, began_ns) = (Work::default(), cpu_ns());
         for seed in first_seed..first_seed + repeats {
-            let Work { amount, messages, operations, allocations, apart_ns, left_out_ns } = work(seed);
+            let Work { amount, messages, allocations, left_out_ns } = work(seed);
             done.amount += amount;
             done.messages += messages;
-            done.operations += operations;
             done.allocations = allocations.map(|count| count + done.allocations.unwrap_or(0));
-            done.apart_ns += apart_ns;
             done.left_out_ns += left_out_ns;
         }
-        let cpu_ns = cpu_ns() - began_ns + done.apart_ns - done.left_out_ns;
+        let cpu_ns = cpu_ns() - began_ns - done.left_out_ns;
         Self { work: done, cpu_ns: cpu_ns.max(1) }
     }
 }

@@ -31,7 +31,7 @@ pub fn batches<N: Member>(size: usize, mut node: impl FnMut(usize) -> N + Copy) 
         trio.remind();
         assert_eq!(trio.applied().commands, (WARM_UP + COUNTED) as u64, "every proposal is applied on every node");
         assert!(messages >= (COUNTED / size) as u64 * MESSAGES_PER_BATCH_MIN, "{messages} messages");
-        Work { amount: COUNTED as u64, messages, allocations, left_out_ns: warm_ns - began_ns, ..Work::default() }
+        Work { amount: COUNTED as u64, messages, allocations, left_out_ns: warm_ns - began_ns }
     }
 }
 
