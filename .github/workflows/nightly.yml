@@ -75,3 +75,21 @@ jobs:
           name: nightly-failures
           path: nightly-failures/
           if-no-files-found: ignore
+  # Other people's engines. Only a cause without an open record fails the job.
+  engines:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        engine: [raft-rs, openraft, newest]
+    steps:
+      - uses: actions/checkout@v4
+      - run: ci/engines/run ${{ matrix.engine }} test
+      - run: ci/engines/run ${{ matrix.engine }} hunt --time-limit 60m --out "$PWD/found" --report "$PWD/found"
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: nightly-${{ matrix.engine }}
+          path: found/
+          if-no-files-found: ignore

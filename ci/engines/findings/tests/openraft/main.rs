@@ -1,0 +1,144 @@
+//! The findings in openraft, with openraft alone. A test passes if the release behaves as `ci/engines/README.md` says.
+#![expect(clippy::disallowed_macros, reason = "each test collects the panics of its own thread")]
+
+mod cluster;
+mod store;
+
+use openraft::{EmptyNode, Raft};
+
+use self::cluster::{Link, has_panicked, pass, with_cluster};
+
+/// The package `newest` builds these tests too.
+fn is_0_9_24() -> bool {
+    env!("CARGO_PKG_NAME") == "findings"
+}
+
+#[test]
+fn o1_three_of_seven_voters_commit_a_write_which_is_then_lost() {
+    with_cluster(7, 0, async |cluster| {
+        // Node 2 gets only the first write. Node 3 overtakes it, and node 4 follows.
+        cluster.is_lost.set(|call| call.to > 2);
+        cluster.node(1).client_write_ff(()).await.unwrap();
+        pass(200).await;
+        cluster.is_lost.set(|call| call.to != 3);
+        pass(200).await;
+        let mut second = cluster.node(1).client_write_ff(()).await.unwrap();
+        pass(200).await;
+        cluster.is_lost.set(|call| call.to != 4);
+        pass(200).await;
+        let acknowledged = second.try_recv().ok().map(|answer| answer.unwrap().log_id);
+        assert_eq!(acknowledged.is_some(), is_0_9_24());
+
+        cluster.is_lost.set(|call| [1, 3, 4].contains(&call.from) || [1, 3, 4].contains(&call.to));
+        cluster.node(2).trigger().elect().await.unwrap();
+        pass(200).await;
+        if let Some(written) = acknowledged {
+            let applied = cluster.node(2).metrics().borrow().last_applied.unwrap();
+            assert!(applied.index == written.index && applied != written);
+        }
+    });
+}
+
+#[test]
+fn o2_a_leader_that_is_told_to_campaign_overwrites_a_write_and_acknowledges_it() {
+    with_cluster(1, 0, async |cluster| {
+        cluster.node(1).trigger().elect().await.unwrap();
+        let answer = cluster.node(1).client_write_ff(()).await.unwrap().await;
+        assert!(matches!(answer, Ok(Ok(_))), "{answer:?}");
+        assert_eq!(cluster.store(1).0.borrow().overwritten.len(), usize::from(is_0_9_24()));
+    });
+}
+
+#[test]
+fn o3_the_replication_of_a_former_leader_panics_at_entries_that_are_gone() {
+    with_cluster(3, 0, async |cluster| {
+        // Node 1 is cut off with a last entry, and tries again after each 500 ms. The new leader's snapshot removes that entry.
+        cluster.is_lost.set(|call| call.from == 1 && call.last != Some(2) || call.to == 1);
+        cluster.refuses.set(true);
+        cluster.node(1).client_write(()).await.unwrap();
+        cluster.node(1).client_write_ff(()).await.unwrap();
+        pass(1_200).await;
+        cluster.node(2).trigger().elect().await.unwrap();
+        pass(100).await;
+        cluster.node(2).trigger().snapshot().await.unwrap();
+        pass(1_000).await;
+        cluster.is_lost.set(|call| call.from == 1);
+        pass(2_000).await;
+        assert_eq!(has_panicked("replication/mod.rs"), is_0_9_24());
+    });
+}
+
+#[test]
+fn o4_a_node_does_not_start_after_a_crash_while_it_installs_a_snapshot() {
+    with_cluster(3, 0, async |cluster| {
+        cluster.is_lost.set(|call| call.to == 3);
+        cluster.node(1).client_write(()).await.unwrap();
+        cluster.node(1).trigger().snapshot().await.unwrap();
+        pass(200).await;
+        cluster.store(3).0.borrow_mut().install_ms = 2_000;
+        cluster.is_lost.set(|_| false);
+        pass(1_000).await;
+        // The log is purged before the snapshot is there.
+        let (store, config) = (cluster.store(3).after_crash(), cluster.node(3).config().clone());
+        assert!(store.0.borrow().purged.is_some() && store.0.borrow().snapshot.is_none());
+        let error = Raft::new(3, config, Link(cluster, 3, 0), store.clone(), store).await.err().unwrap();
+        assert!(error.to_string().contains("Failed to get log entries"), "{error}");
+    });
+}
+
+#[test]
+fn o5_nobody_is_elected_if_only_the_leaving_leader_has_the_last_step_of_a_change() {
+    with_cluster(2, 0, async |cluster| {
+        // Entry 2 has both sets of voters, and entry 3 has node 2 alone.
+        cluster.is_lost.set(|call| call.last == Some(3));
+        let leader = cluster.node(1);
+        tokio::task::spawn_local(async move { leader.change_membership([2], true).await });
+        pass(100).await;
+        cluster.is_lost.set(|_| true);
+        (1..=2).for_each(|id| cluster.node(id).runtime_config().elect(true));
+        pass(1_000).await;
+        cluster.is_lost.set(|_| false);
+        pass(300_000).await;
+        assert!(!cluster.leads(1) && !cluster.leads(2) && cluster.node(2).metrics().borrow().current_term > 100);
+    });
+}
+
+#[test]
+fn o6_a_leader_shuts_down_if_a_follower_with_a_higher_vote_needs_a_snapshot() {
+    with_cluster(3, 0, async |cluster| {
+        // The purge waits until the append to node 3 times out. During the purge, a heartbeat meets the higher vote.
+        cluster.is_lost.set(|call| call.to == 3 && call.last.is_some() || call.from == 3);
+        cluster.store(1).0.borrow_mut().purge_ms = 10;
+        cluster.node(1).client_write(()).await.unwrap();
+        cluster.node(1).trigger().snapshot().await.unwrap();
+        cluster.node(3).trigger().elect().await.unwrap();
+        pass(200).await;
+        let error = cluster.node(1).metrics().borrow().running_state.clone().unwrap_err();
+        assert!(error.to_string().contains("replication channel closed"), "{error}");
+    });
+}
+
+#[test]
+fn o7_a_leader_that_has_removed_itself_fails_an_assertion_at_the_next_change() {
+    with_cluster(3, 0, async |cluster| {
+        cluster.node(1).change_membership([2, 3], false).await.unwrap();
+        assert!(cluster.node(1).add_learner(1, EmptyNode {}, false).await.is_err());
+        assert!(has_panicked("Only leader is allowed"));
+    });
+}
+
+#[test]
+fn o8_a_snapshot_fails_an_assertion_while_a_requested_purge_waits() {
+    with_cluster(3, 3, async |cluster| {
+        cluster.is_lost.set(|call| call.to == 3);
+        for _ in 0..3 {
+            let written = cluster.node(1).client_write(()).await.unwrap();
+            cluster.node(1).trigger().snapshot().await.unwrap();
+            pass(1).await;
+            if cluster.node(1).trigger().purge_log(written.log_id.index).await.is_err() {
+                break;
+            }
+        }
+        assert!(has_panicked("self.state.purge_upto() <= Some(&purge_upto)"));
+    });
+}
