@@ -5,9 +5,8 @@
 
 use bytes::Bytes;
 use squall_peers::trio::{Answer, Applied, Member, Trio};
-use squall_sim::campaign::sweep::cpu_ns;
 
-use crate::sample::{Work, allocations};
+use crate::sample::{Work, allocations, cpu_ns};
 
 /// Reads between two commands.
 const GROUP: u64 = 4_096;

@@ -1,6 +1,6 @@
 //! The work and the CPU time of one turn of a contender.
 
-use squall_sim::campaign::sweep::cpu_ns;
+use rustix::time::{ClockId, clock_gettime};
 
 /// An amount of work (proposals or reads) and its messages.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -13,6 +13,12 @@ pub struct Work {
     pub allocations: Option<u64>,
     /// The CPU time of this thread that is not counted.
     pub left_out_ns: u64,
+}
+
+/// The CPU time of this thread.
+pub fn cpu_ns() -> u64 {
+    let time = clock_gettime(ClockId::ThreadCPUTime);
+    (time.tv_sec * 1_000_000_000 + time.tv_nsec).cast_unsigned()
 }
 
 /// The number of allocations and reallocations by this thread.

@@ -7,9 +7,8 @@
 
 use bytes::Bytes;
 use squall_peers::trio::{Member, Trio};
-use squall_sim::campaign::sweep::cpu_ns;
 
-use crate::sample::{Work, allocations};
+use crate::sample::{Work, allocations, cpu_ns};
 
 /// Proposals per cluster for the warm-up, which are not counted.
 const WARM_UP: usize = 4_096;
