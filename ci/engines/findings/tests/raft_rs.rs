@@ -56,7 +56,7 @@ impl Cluster {
     }
 
     fn deliver(&mut self, message: Message) {
-        let node = self.node(message.to);
+        let Some(node) = self.nodes.get_mut(message.to as usize - 1) else { return };
         // `MemStorage` would make up a snapshot of entries that are not committed.
         let requests = node.raft.prs().iter().map(|(_, follower)| follower.pending_request_snapshot);
         if requests.chain([message.request_snapshot]).any(|index| index > node.raft.raft_log.committed) {
@@ -210,4 +210,18 @@ fn r8_nothing_commits_if_a_needed_voter_requests_a_snapshot_of_an_uncommitted_en
     cluster.tick(10_000);
     let leader = &cluster.node(1).raft;
     assert_eq!((leader.state, leader.raft_log.committed, leader.raft_log.last_index()), (StateRole::Leader, 1, 2));
+}
+
+#[test]
+fn r9_nobody_is_elected_if_the_voter_with_the_higher_priority_has_an_older_log_of_equal_length() {
+    for priority in [0, 1] {
+        let mut cluster = Cluster::led(3, |id| Config { priority: if id == 1 { priority } else { 0 }, ..Config::new(id) });
+        cluster.propose(1, |_| true);
+        cluster.node(3).campaign().unwrap();
+        cluster.settle(|message| message.to == 1);
+        // The leader of term 2 is gone for good.
+        cluster.nodes.pop();
+        cluster.tick(10_000);
+        assert_eq!(cluster.nodes.iter().any(|node| node.raft.state == StateRole::Leader), priority == 0);
+    }
 }

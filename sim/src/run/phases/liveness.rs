@@ -122,14 +122,18 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             let id = ClientId(u32::try_from(client).unwrap_or(u32::MAX));
             self.arena.set_client_weather(id, settings::client_links(&network), both);
         }
-        let slow = self.plan.disk.slow.high.0;
-        if self.plan.disk.slow_ppm > 0 && slow > self.quiet_at_ns - self.healed_at_ns {
-            let weather = DiskWeather { slow_ppm: 0, ..settings::disks(&self.plan, self.plan.disk.fsync, false) };
-            for node in &self.core {
-                self.arena.set_disk_weather(*node, weather, both);
-            }
+        if self.plan.disk.slow.high.0 > self.quiet_at_ns - self.healed_at_ns {
+            self.end_slow_operations(observer);
         }
-        self.arena.cut_short(self.quiet_at_ns, both);
+        self.arena.cut_short(self.quiet_at_ns, &mut Both::of(&mut self.judge, observer));
+    }
+
+    /// Takes the tail of latencies from the disks of the core.
+    pub(crate) fn end_slow_operations(&mut self, observer: &mut Watcher<'_, S>) {
+        let weather = DiskWeather { slow_ppm: 0, ..settings::disks(&self.plan, self.plan.disk.fsync, false) };
+        for node in self.core.iter().filter(|_| self.plan.disk.slow_ppm > 0) {
+            self.arena.set_disk_weather(*node, weather, &mut Both::of(&mut self.judge, observer));
+        }
     }
 
     /// Lets the clients begin no more operations, as soon as the system agrees.

@@ -206,6 +206,8 @@ impl System for OwnProtocol {
         }
         if is_raft && run.arena.now() >= run.quiet_at_ns {
             run.end_without_core();
+            // An engine that waits for its disk may lose its leader at each slow operation.
+            run.end_slow_operations(observer);
             demands::retire_former_members(run, observer);
         }
         let bound_ns = run.plan.settle_election_timeouts.saturating_mul(run.plan.engine.election_timeout.high.0);

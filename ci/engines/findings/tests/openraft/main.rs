@@ -69,6 +69,28 @@ fn o3_the_replication_of_a_former_leader_panics_at_entries_that_are_gone() {
 }
 
 #[test]
+fn o3_the_replication_of_a_former_leader_puts_a_new_entry_behind_an_old_one() {
+    with_cluster(5, 0, async |cluster| {
+        let terms = |id| Vec::from_iter(cluster.store(id).0.borrow().log.values().map(|entry| entry.log_id.leader_id.term));
+        // Entry 2 reaches only node 2, and entry 3 nobody. Node 3 replaces both, also at node 1.
+        cluster.is_lost.set(|call| (call.from <= 2) != (call.to <= 2) || call.from == 1 && call.last == Some(3));
+        cluster.refuses.set(true);
+        for _ in 0..2 {
+            cluster.node(1).client_write_ff(()).await.unwrap();
+            pass(600).await;
+        }
+        cluster.is_lost.set(|call| call.from == 1 || call.to == 2);
+        cluster.node(3).trigger().elect().await.unwrap();
+        pass(20).await;
+        cluster.node(3).client_write(()).await.unwrap();
+        cluster.is_lost.set(|call| call.from != 1 && call.to == 2);
+        pass(1_000).await;
+        assert_eq!(terms(3), [0, 1, 2, 2]);
+        assert_eq!(terms(2) == [0, 1, 1, 2], is_0_9_24());
+    });
+}
+
+#[test]
 fn o4_a_node_does_not_start_after_a_crash_while_it_installs_a_snapshot() {
     with_cluster(3, 0, async |cluster| {
         cluster.is_lost.set(|call| call.to == 3);
@@ -140,5 +162,21 @@ fn o8_a_snapshot_fails_an_assertion_while_a_requested_purge_waits() {
             }
         }
         assert!(has_panicked("self.state.purge_upto() <= Some(&purge_upto)"));
+    });
+}
+
+#[test]
+fn o9_a_restarted_leader_confirms_a_read_of_less_than_a_follower_has_applied() {
+    with_cluster(3, 0, async |cluster| {
+        // Followers hear of the commit of entry 2 before the leader has saved it.
+        cluster.store(1).0.borrow_mut().commit_ms = 60_000;
+        cluster.node(1).client_write_ff(()).await.unwrap();
+        pass(20).await;
+        assert_eq!(cluster.node(2).metrics().borrow().last_applied.unwrap().index, 2);
+
+        let (store, config) = (cluster.store(1).after_crash(), cluster.node(1).config().clone());
+        let restarted = Raft::new(1, config, Link(cluster, 1, 0), store.clone(), store).await.unwrap();
+        assert_eq!(restarted.ensure_linearizable().await.unwrap().unwrap().index, 1);
+        assert_eq!(restarted.metrics().borrow().last_applied.unwrap().index, 1);
     });
 }

@@ -36,6 +36,8 @@ pub struct Content {
     pub purge_ms: u64,
     /// The same for the installation of a snapshot.
     pub install_ms: u64,
+    /// The same for saving the commit index.
+    pub commit_ms: u64,
 }
 
 impl Store {
@@ -74,6 +76,8 @@ impl RaftLogStorage<Types> for Store {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId<u64>>) -> Stored {
+        let ms = self.0.borrow().commit_ms;
+        pass(ms).await;
         self.0.borrow_mut().committed = committed;
         Ok(())
     }
