@@ -69,28 +69,6 @@ fn o3_the_replication_of_a_former_leader_panics_at_entries_that_are_gone() {
 }
 
 #[test]
-fn o3_the_replication_of_a_former_leader_puts_a_new_entry_behind_an_old_one() {
-    with_cluster(5, 0, async |cluster| {
-        let terms = |id| Vec::from_iter(cluster.store(id).0.borrow().log.values().map(|entry| entry.log_id.leader_id.term));
-        // Entry 2 reaches only node 2, and entry 3 nobody. Node 3 replaces both, also at node 1.
-        cluster.is_lost.set(|call| (call.from <= 2) != (call.to <= 2) || call.from == 1 && call.last == Some(3));
-        cluster.refuses.set(true);
-        for _ in 0..2 {
-            cluster.node(1).client_write_ff(()).await.unwrap();
-            pass(600).await;
-        }
-        cluster.is_lost.set(|call| call.from == 1 || call.to == 2);
-        cluster.node(3).trigger().elect().await.unwrap();
-        pass(20).await;
-        cluster.node(3).client_write(()).await.unwrap();
-        cluster.is_lost.set(|call| call.from != 1 && call.to == 2);
-        pass(1_000).await;
-        assert_eq!(terms(3), [0, 1, 2, 2]);
-        assert_eq!(terms(2) == [0, 1, 1, 2], is_0_9_24());
-    });
-}
-
-#[test]
 fn o4_a_node_does_not_start_after_a_crash_while_it_installs_a_snapshot() {
     with_cluster(3, 0, async |cluster| {
         cluster.is_lost.set(|call| call.to == 3);
@@ -178,5 +156,44 @@ fn o9_a_restarted_leader_confirms_a_read_of_less_than_a_follower_has_applied() {
         let restarted = Raft::new(1, config, Link(cluster, 1, 0), store.clone(), store).await.unwrap();
         assert_eq!(restarted.ensure_linearizable().await.unwrap().unwrap().index, 1);
         assert_eq!(restarted.metrics().borrow().last_applied.unwrap().index, 1);
+    });
+}
+
+#[test]
+fn o10_a_leader_that_has_left_and_purged_sends_an_append_with_a_gap() {
+    with_cluster(4, 100, async |cluster| {
+        cluster.is_lost.set(|call| call.to == 4);
+        cluster.refuses.set(true);
+        cluster.node(1).client_write(()).await.unwrap();
+        cluster.node(1).trigger().snapshot().await.unwrap();
+        cluster.node(1).change_membership([2, 3, 4], false).await.unwrap();
+        pass(200).await;
+        // The entries from 2 on are still due at node 4.
+        cluster.node(1).trigger().purge_log(2).await.unwrap();
+        cluster.is_lost.set(|_| false);
+        pass(1_000).await;
+        assert!(has_panicked("x.get_log_id().index == prev_log_id.next_index()"));
+    });
+}
+
+#[test]
+fn o10_the_replication_of_a_former_leader_puts_a_new_entry_behind_an_old_one() {
+    with_cluster(5, 0, async |cluster| {
+        let terms = |id| Vec::from_iter(cluster.store(id).0.borrow().log.values().map(|entry| entry.log_id.leader_id.term));
+        // Entry 2 reaches only node 2, and entry 3 nobody. Node 3 replaces both, also at node 1.
+        cluster.is_lost.set(|call| (call.from <= 2) != (call.to <= 2) || call.from == 1 && call.last == Some(3));
+        cluster.refuses.set(true);
+        for _ in 0..2 {
+            cluster.node(1).client_write_ff(()).await.unwrap();
+            pass(600).await;
+        }
+        cluster.is_lost.set(|call| call.from == 1 || call.to == 2);
+        cluster.node(3).trigger().elect().await.unwrap();
+        pass(20).await;
+        cluster.node(3).client_write(()).await.unwrap();
+        cluster.is_lost.set(|call| call.from != 1 && call.to == 2);
+        pass(1_000).await;
+        assert_eq!(terms(3), [0, 1, 2, 2]);
+        assert_eq!(terms(2), [0, 1, 1, 2]);
     });
 }
