@@ -91,6 +91,12 @@ fn write(node: &RawNode<MemStorage>, ready: &Ready) {
     store.set_hardstate(node.raft.hard_state());
 }
 
+fn panics_with<T>(words: &str, step: impl FnOnce() -> T) {
+    let panic = std::panic::catch_unwind(std::panic::AssertUnwindSafe(step)).err().expect("a panic");
+    let said = panic.downcast_ref::<&str>().copied().or(panic.downcast_ref::<String>().map(String::as_str)).unwrap();
+    assert!(said.contains(words), "{said}");
+}
+
 /// Begins an asynchronous write, which takes longer than an election timeout.
 fn time_out_while_writing(node: &mut RawNode<MemStorage>) {
     let ready = node.ready();
@@ -100,13 +106,13 @@ fn time_out_while_writing(node: &mut RawNode<MemStorage>) {
 }
 
 #[test]
-#[should_panic(expected = "term should be set when sending MsgRequestPreVoteResponse")]
 fn r1_a_new_node_panics_when_it_refuses_a_pre_vote_for_its_priority() {
-    Cluster::led(2, |id| Config { pre_vote: true, priority: id as i64, ..Config::new(id) });
+    panics_with("term should be set when sending MsgRequestPreVoteResponse", || {
+        Cluster::led(2, |id| Config { pre_vote: true, priority: id as i64, ..Config::new(id) })
+    });
 }
 
 #[test]
-#[should_panic(expected = "unexpected error getting unapplied entries")]
 fn r2_an_election_timeout_panics_while_a_snapshot_is_being_applied() {
     let mut cluster = Cluster::led(3, Config::new);
     (0..2).for_each(|_| _ = cluster.propose(1, |message| message.to == 3));
@@ -114,7 +120,7 @@ fn r2_an_election_timeout_panics_while_a_snapshot_is_being_applied() {
     cluster.node(1).ping();
     let snapshot = cluster.settle(|message| message.msg_type == MessageType::MsgSnapshot).remove(0);
     cluster.deliver(snapshot);
-    time_out_while_writing(cluster.node(3));
+    panics_with("unexpected error getting unapplied entries", || time_out_while_writing(cluster.node(3)));
 }
 
 #[test]
@@ -164,27 +170,24 @@ fn r4_late_copies_of_two_messages_let_a_former_leader_confirm_a_stale_read() {
 }
 
 #[test]
-#[should_panic(expected = "called `Option::unwrap()` on a `None` value")]
 fn r5_a_leader_that_has_removed_itself_panics_at_the_next_commit() {
     let mut cluster = Cluster::led(3, Config::new);
     cluster.change(ConfChangeType::RemoveNode, 1);
     let held = cluster.propose(1, |message| message.to == 1 && message.index == 3);
-    held.into_iter().for_each(|message| cluster.deliver(message));
+    panics_with("called `Option::unwrap()` on a `None` value", || held.into_iter().for_each(|message| cluster.deliver(message)));
 }
 
 #[test]
-#[should_panic(expected = "left: 3\n right: 2")]
 fn r6_the_last_voter_panics_if_it_campaigns_before_its_log_is_durable() {
     let mut cluster = Cluster::led(2, Config::new);
     cluster.change(ConfChangeType::AddLearnerNode, 1);
     cluster.settle(|_| false);
     let append = cluster.propose(1, |_| true).remove(0);
     cluster.deliver(append);
-    time_out_while_writing(cluster.node(2));
+    panics_with("left: 3\n right: 2", || time_out_while_writing(cluster.node(2)));
 }
 
 #[test]
-#[should_panic(expected = "to_commit 2 is out of range [last_index 1]")]
 fn r7_a_follower_that_requests_a_snapshot_takes_an_older_one_and_drops_a_committed_entry() {
     let mut cluster = Cluster::led(2, Config::new);
     cluster.node(2).request_snapshot().unwrap();
@@ -199,7 +202,7 @@ fn r7_a_follower_that_requests_a_snapshot_takes_an_older_one_and_drops_a_committ
     cluster.deliver(snapshot);
     assert_eq!(cluster.node(2).raft.raft_log.last_index(), 1);
     cluster.node(1).ping();
-    cluster.settle(|_| false);
+    panics_with("to_commit 2 is out of range [last_index 1]", || cluster.settle(|_| false));
 }
 
 #[test]
@@ -224,4 +227,25 @@ fn r9_nobody_is_elected_if_the_voter_with_the_higher_priority_has_an_older_log_o
         cluster.tick(10_000);
         assert_eq!(cluster.nodes.iter().any(|node| node.raft.state == StateRole::Leader), priority == 0);
     }
+}
+
+#[test]
+fn r10_the_only_voter_sends_entries_before_its_term_is_durable_and_its_learner_commits_a_lost_one() {
+    let logger = slog::Logger::root(slog::Discard, slog::o!());
+    let node = |id| RawNode::new(&Config::new(id), MemStorage::new_with_conf_state(([1], [2])), &logger).unwrap();
+    let (mut crashing, mut cluster) = (node(1), Cluster { nodes: vec![node(1), node(2)], reads: Vec::new() });
+    // No write of this process becomes durable. It sends only the messages that need not wait for one.
+    crashing.campaign().unwrap();
+    crashing.propose(Vec::new(), vec![9]).unwrap();
+    while crashing.has_ready() {
+        let mut ready = crashing.ready();
+        write(&crashing, &ready);
+        ready.take_messages().into_iter().for_each(|message| cluster.deliver(message));
+        crashing.advance_append_async(ready);
+        cluster.settle(|_| true).into_iter().for_each(|answer| crashing.step(answer).unwrap());
+    }
+    cluster.node(1).campaign().unwrap();
+    cluster.propose(1, |_| false);
+    let second = |node: &RawNode<MemStorage>| (node.raft.raft_log.committed, node.raft.raft_log.all_entries()[1].data[0]);
+    assert_eq!(Vec::from_iter(cluster.nodes.iter().map(second)), [(2, 1), (2, 9)]);
 }
