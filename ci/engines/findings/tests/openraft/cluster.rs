@@ -59,7 +59,12 @@ pub fn with_cluster(voters: u64, kept: u64, test: impl AsyncFnOnce(Rc<Cluster>))
     tokio::task::LocalSet::new().block_on(&runtime, async {
         let cluster = Rc::new(Cluster { nodes: RefCell::default(), is_lost: Cell::new(|_| false), refuses: Cell::new(false) });
         for id in 1..=voters {
-            let config = Config { enable_elect: false, max_in_snapshot_log_to_keep: kept, ..Config::default() };
+            let config = Config {
+                enable_elect: false,
+                max_in_snapshot_log_to_keep: kept,
+                snapshot_max_chunk_size: 1,
+                ..Config::default()
+            };
             let store = Store::default();
             let raft =
                 Raft::new(id, config.into(), Link(Rc::clone(&cluster), id, 0), store.clone(), store.clone()).await.unwrap();

@@ -197,3 +197,44 @@ fn o10_the_replication_of_a_former_leader_puts_a_new_entry_behind_an_old_one() {
         assert_eq!(terms(2), [0, 1, 1, 2]);
     });
 }
+
+#[test]
+fn o11_a_follower_deposes_its_leader_during_each_long_snapshot() {
+    for (chunks, arrives) in [(20, true), (2_000, false)] {
+        with_cluster(3, 0, async |cluster| {
+            cluster.is_lost.set(|call| call.to == 3);
+            cluster.node(1).client_write(()).await.unwrap();
+            pass(100).await;
+            for id in 1..=2 {
+                cluster.store(id).0.borrow_mut().snapshot_bytes = chunks;
+                cluster.node(id).trigger().snapshot().await.unwrap();
+            }
+            pass(100).await;
+            cluster.is_lost.set(|_| false);
+            (1..=3).for_each(|id| cluster.node(id).runtime_config().elect(true));
+            pass(120_000).await;
+            assert_eq!(cluster.store(3).0.borrow().snapshot.is_some(), arrives);
+            assert_eq!(cluster.node(1).metrics().borrow().current_term < 20, arrives);
+        });
+    }
+}
+
+#[test]
+fn o12_the_replication_of_a_former_leader_keeps_a_voter_from_voting() {
+    with_cluster(3, 100, async |cluster| {
+        cluster.is_lost.set(|call| call.to == 3);
+        cluster.refuses.set(true);
+        cluster.node(1).client_write(()).await.unwrap();
+        cluster.node(1).trigger().snapshot().await.unwrap();
+        // Node 2 deposes node 1, and is then gone for good. Entry 2 is still due at node 3, and is purged.
+        cluster.node(2).trigger().elect().await.unwrap();
+        pass(200).await;
+        cluster.node(1).trigger().purge_log(2).await.unwrap();
+        cluster.is_lost.set(|call| call.from == 2 || call.to == 2);
+        pass(1_000).await;
+        [1, 3].into_iter().for_each(|id| cluster.node(id).runtime_config().elect(true));
+        pass(120_000).await;
+        // In 0.9.24 the task has ended with the panic of O3.
+        assert_eq!(cluster.leads(1) || cluster.leads(3), is_0_9_24());
+    });
+}

@@ -38,6 +38,8 @@ pub struct Content {
     pub install_ms: u64,
     /// The same for saving the commit index.
     pub commit_ms: u64,
+    /// The length of a snapshot that is sent. Each byte is a chunk.
+    pub snapshot_bytes: usize,
 }
 
 impl Store {
@@ -142,7 +144,8 @@ impl RaftStateMachine<Types> for Store {
     }
 
     async fn get_current_snapshot(&mut self) -> Stored<Option<Snapshot<Types>>> {
-        Ok(self.0.borrow().snapshot.clone().map(|meta| Snapshot { meta, snapshot: Box::default() }))
+        let snapshot = Cursor::new(vec![0; self.0.borrow().snapshot_bytes]).into();
+        Ok(self.0.borrow().snapshot.clone().map(|meta| Snapshot { meta, snapshot }))
     }
 }
 
