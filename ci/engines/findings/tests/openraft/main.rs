@@ -4,6 +4,7 @@
 mod cluster;
 mod store;
 
+use openraft::raft::InstallSnapshotRequest;
 use openraft::{EmptyNode, Raft};
 
 use self::cluster::{Link, has_panicked, pass, with_cluster};
@@ -236,5 +237,22 @@ fn o12_the_replication_of_a_former_leader_keeps_a_voter_from_voting() {
         pass(120_000).await;
         // In 0.9.24 the task has ended with the panic of O3.
         assert_eq!(cluster.leads(1) || cluster.leads(3), is_0_9_24());
+    });
+}
+
+#[test]
+fn o13_a_late_last_chunk_installs_a_snapshot_with_a_hole() {
+    with_cluster(3, 0, async |cluster| {
+        cluster.is_lost.set(|call| call.to == 3);
+        cluster.node(1).client_write(()).await.unwrap();
+        cluster.node(1).trigger().snapshot().await.unwrap();
+        pass(100).await;
+        let (vote, meta) = (cluster.node(1).metrics().borrow().vote, cluster.store(1).0.borrow().snapshot.clone().unwrap());
+        // The last of three chunks is from an attempt before the follower's restart. It overtakes the second one.
+        for offset in [0, 2] {
+            let chunk = InstallSnapshotRequest { vote, meta: meta.clone(), offset, data: vec![7], done: offset == 2 };
+            cluster.node(3).install_snapshot(chunk).await.unwrap();
+        }
+        assert_eq!(cluster.store(3).0.borrow().installed, [7, 0, 7]);
     });
 }

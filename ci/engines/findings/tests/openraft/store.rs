@@ -40,6 +40,8 @@ pub struct Content {
     pub commit_ms: u64,
     /// The length of a snapshot that is sent. Each byte is a chunk.
     pub snapshot_bytes: usize,
+    /// The bytes of the last snapshot that was installed.
+    pub installed: Vec<u8>,
 }
 
 impl Store {
@@ -136,7 +138,8 @@ impl RaftStateMachine<Types> for Store {
         Ok(Box::default())
     }
 
-    async fn install_snapshot(&mut self, meta: &State, _: Box<Cursor<Vec<u8>>>) -> Stored {
+    async fn install_snapshot(&mut self, meta: &State, data: Box<Cursor<Vec<u8>>>) -> Stored {
+        self.0.borrow_mut().installed = data.into_inner();
         let ms = self.0.borrow().install_ms;
         pass(ms).await;
         self.0.borrow_mut().state = meta.clone();
