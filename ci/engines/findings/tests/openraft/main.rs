@@ -256,3 +256,26 @@ fn o13_a_late_last_chunk_installs_a_snapshot_with_a_hole() {
         assert_eq!(cluster.store(3).0.borrow().installed, [7, 0, 7]);
     });
 }
+
+#[test]
+fn o14_members_that_were_never_committed_outlast_a_snapshot_and_fail_an_assertion() {
+    with_cluster(3, 0, async |cluster| {
+        // Node 1 names other members in its entry 4, and the next leader in its entry 3.
+        cluster.is_lost.set(|call| call.from == 1 || call.to == 1);
+        let former = cluster.node(1);
+        former.client_write_ff(()).await.unwrap();
+        former.client_write_ff(()).await.unwrap();
+        tokio::task::spawn_local(async move { former.change_membership([1, 2], true).await });
+        pass(1_000).await;
+        cluster.node(2).trigger().elect().await.unwrap();
+        pass(100).await;
+        cluster.node(2).change_membership([1, 2, 3], true).await.unwrap();
+        cluster.node(2).client_write(()).await.unwrap();
+        cluster.node(2).client_write(()).await.unwrap();
+        cluster.node(2).trigger().snapshot().await.unwrap();
+        pass(500).await;
+        cluster.is_lost.set(|call| call.from == 1);
+        pass(2_000).await;
+        assert_eq!(has_panicked("<= self.effective.log_id()"), is_0_9_24());
+    });
+}
