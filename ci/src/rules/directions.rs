@@ -20,7 +20,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     // Its tests name itself, to turn the harness on.
     ("sim", &["squall-raft", "squall-ctl", "squall-checkers", "squall-sim"]),
     // This entry comes before `ci`, which contains its folder. It measures the product.
-    ("ci/peers", &["squall-raft", "squall-sim"]),
+    ("ci/peers", &["squall-raft"]),
     // Likewise. Its findings stand without Squall, and its adapters use the simulator as any user does.
     ("ci/engines/findings", &[]),
     ("ci/engines", &["squall-sim"]),

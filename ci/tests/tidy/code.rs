@@ -156,7 +156,7 @@ fn sources_know_only_the_crates_below_them() {
     for (path, good) in [
         ("sim/src/lib.rs", "use squall_raft::types::Term;\nuse squall_checkers::Violation;\nuse madsim::time;"),
         ("raft/tests/x.rs", "//! Not here: `squall_sim::world`.\nuse squall_raft::types::Term;"),
-        ("ci/peers/benches/peers/main.rs", "use squall_peers::links;\nuse squall_sim::plan;"),
+        ("ci/peers/benches/peers/main.rs", "use squall_peers::trio;\nuse squall_raft::core;"),
         ("ci/tests/x.rs", "use squall_ci::tree;\nconst X: &str = \"use squall_sim::x;\";"),
     ] {
         assert_eq!(lines(rule, path, good), NONE, "{path}: {good}");

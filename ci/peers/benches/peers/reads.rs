@@ -16,8 +16,8 @@ const GROUPS: u64 = 17;
 const MESSAGES_PER_ROUND: u64 = 4;
 
 /// Counts reads that the leader answers without a message.
-pub fn by_lease<N: Member>(size: u64, node: impl FnMut(usize) -> N + Copy) -> impl FnMut(u64) -> Work {
-    move |_| {
+pub fn by_lease<N: Member>(size: u64, node: impl FnMut(usize) -> N + Copy) -> impl FnMut() -> Work {
+    move || {
         let work = answered(size, node);
         assert_eq!(work.messages, 0, "a lease needs no messages");
         work
@@ -25,8 +25,8 @@ pub fn by_lease<N: Member>(size: u64, node: impl FnMut(usize) -> N + Copy) -> im
 }
 
 /// Counts reads that wait for a quorum.
-pub fn by_round<N: Member>(size: u64, node: impl FnMut(usize) -> N + Copy) -> impl FnMut(u64) -> Work {
-    move |_| {
+pub fn by_round<N: Member>(size: u64, node: impl FnMut(usize) -> N + Copy) -> impl FnMut() -> Work {
+    move || {
         let work = answered(size, node);
         assert!(work.messages >= work.amount / size * MESSAGES_PER_ROUND, "{} messages", work.messages);
         work

@@ -15,7 +15,7 @@ pub struct Contender {
     pub name: &'static str,
     /// True if the contender is a peer, with which the others are compared.
     pub is_peer: bool,
-    work: Box<dyn FnMut(u64) -> Work>,
+    work: Box<dyn FnMut() -> Work>,
 }
 
 /// A row of the table.
@@ -45,24 +45,24 @@ impl Row {
     pub fn measure(mut self, rounds: usize) -> (Self, Vec<Measured>) {
         let mut measured: Vec<Measured> = Vec::new();
         for contender in &mut self.contenders {
-            Sample::of(1, rounds, &mut contender.work);
+            Sample::of(1, &mut contender.work);
             measured.push(Measured { name: contender.name, is_peer: contender.is_peer, samples: Vec::new() });
         }
         for round in 0..rounds {
             for turn in 0..measured.len() {
                 let at = (turn + round) % measured.len();
-                measured[at].samples.push(Sample::of(self.repeats, round, &mut self.contenders[at].work));
+                measured[at].samples.push(Sample::of(self.repeats, &mut self.contenders[at].work));
             }
         }
         (self, measured)
     }
 }
 
-fn peer(name: &'static str, work: impl FnMut(u64) -> Work + 'static) -> Contender {
+fn peer(name: &'static str, work: impl FnMut() -> Work + 'static) -> Contender {
     Contender { name, is_peer: true, work: Box::new(work) }
 }
 
-fn ours(name: &'static str, work: impl FnMut(u64) -> Work + 'static) -> Contender {
+fn ours(name: &'static str, work: impl FnMut() -> Work + 'static) -> Contender {
     Contender { name, is_peer: false, work: Box::new(work) }
 }
 

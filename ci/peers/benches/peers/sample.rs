@@ -37,12 +37,11 @@ pub struct Sample {
 }
 
 impl Sample {
-    /// Does the work `repeats` times, each with another seed, and measures the time.
-    pub fn of(repeats: u64, round: usize, mut work: impl FnMut(u64) -> Work) -> Self {
-        let first_seed = u64::try_from(round).unwrap_or(0) * repeats + 1;
+    /// Does the work `repeats` times, and measures the time.
+    pub fn of(repeats: u64, mut work: impl FnMut() -> Work) -> Self {
         let (mut done, began_ns) = (Work::default(), cpu_ns());
-        for seed in first_seed..first_seed + repeats {
-            let Work { amount, messages, allocations, left_out_ns } = work(seed);
+        for _ in 0..repeats {
+            let Work { amount, messages, allocations, left_out_ns } = work();
             done.amount += amount;
             done.messages += messages;
             done.allocations = allocations.map(|count| count + done.allocations.unwrap_or(0));

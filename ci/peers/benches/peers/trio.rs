@@ -18,9 +18,9 @@ const COUNTED: usize = 16_384;
 const MESSAGES_PER_BATCH_MIN: u64 = 4;
 
 /// Counts proposals that all nodes have applied.
-pub fn batches<N: Member>(size: usize, mut node: impl FnMut(usize) -> N + Copy) -> impl FnMut(u64) -> Work {
+pub fn batches<N: Member>(size: usize, mut node: impl FnMut(usize) -> N + Copy) -> impl FnMut() -> Work {
     let commands = commands(size);
-    move |_| {
+    move || {
         let began_ns = cpu_ns();
         let mut trio = Trio::elect(&mut node);
         propose(&mut trio, &commands, WARM_UP);
