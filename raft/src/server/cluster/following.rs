@@ -49,6 +49,16 @@ impl<E: Env> ClusterClient<E> {
         }))
     }
 
+    /// Asks each address for its status, whichever cluster answers.
+    pub async fn statuses_at(env: E, addresses: impl Addresses) -> Vec<(String, Result<Status, Failure>)> {
+        let mut all = Vec::new();
+        for address in addresses.into_list() {
+            let status = member_at(&env, &address, None).await.map_err(Failure::Address);
+            all.push((address, status));
+        }
+        all
+    }
+
     /// A client within a member's process. That member's [status](Self::follow) tells it the others.
     pub(in crate::server) fn within_member(env: E, options: Options, call: Local) -> Self {
         let own = Arc::new(Member { options, link: Link::Local(env.clone(), call) });

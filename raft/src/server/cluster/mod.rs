@@ -142,7 +142,10 @@ pub enum Failure {
     #[error("this member was shut down, and the request had no effect")]
     Stopped,
     /// This member was removed from the cluster. The call had no effect.
-    #[error("this member was removed from the cluster; it can join again with an empty folder")]
+    #[error(
+        "this member was removed from the cluster; if `squallctl status` shows a leader among the others, move its folder \
+         aside, and it joins as a new member"
+    )]
     Removed,
     /// This member has halted, and only a new start helps. The call had no effect.
     #[error("{0}")]

@@ -46,7 +46,10 @@ pub enum BuildError {
     #[error("{0}")]
     Halted(Box<Halted>),
     /// The member of this folder was removed from its cluster.
-    #[error("found the folder of a member that was removed from its cluster; it can join again with an empty folder")]
+    #[error(
+        "found the folder of a member that was removed from its cluster; if `squallctl status` shows a leader among the \
+         others, move the folder aside, and the node joins as a new member"
+    )]
     Removed,
 }
 

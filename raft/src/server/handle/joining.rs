@@ -21,7 +21,8 @@ const STEP: Duration = Duration::from_secs(5);
 
 /// The goal of a join.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Join {
+pub(super) struct Join<'a> {
+    pub list: &'a [String],
     pub role: Role,
     /// The number of voters that the cluster must have before the start returns.
     pub voters: usize,
@@ -33,7 +34,7 @@ pub(super) struct Join {
 
 impl<M: Replicated, E: Env> Raft<M, E> {
     /// Takes steps until the node has its role.
-    pub(super) async fn join(&self, join: Join) -> Result<(), BuildError> {
+    pub(super) async fn join(&self, join: Join<'_>) -> Result<(), BuildError> {
         let env = &self.inner.env;
         let mut pauses = Backoff::new(PAUSE_NS.0, PAUSE_NS.1, env.entropy());
         let (mut reached, mut until) = (None, env.now().plus_ns(join.within_ns));
@@ -67,7 +68,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     }
 
     /// Takes the next steps. Returns the reason why it must wait, or `None` at the goal.
-    async fn step(&self, join: Join) -> Result<Option<String>, Failure> {
+    async fn step(&self, join: Join<'_>) -> Result<Option<String>, Failure> {
         let (me, address, client) = (self.id(), self.address(), self.client()?);
         if join.role == Role::Added && self.status().member(me).is_none() {
             return Ok(Some("nobody has added it".to_owned()));

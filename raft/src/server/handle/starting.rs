@@ -319,7 +319,7 @@ async fn start<M: Replicated, E: Env>(
     }
     if !raft.inner.has_joined() {
         let voters = if is_listed { settings.list.len() / 2 + 1 } else { 0 };
-        raft.join(Join { role, voters, within_ns: join_within_ns(&settings), silence }).await?;
+        raft.join(Join { list: &settings.list, role, voters, within_ns: join_within_ns(&settings), silence }).await?;
         record::note_joined(&env).await?;
         raft.inner.has_joined.store(true, Ordering::Release);
     }
