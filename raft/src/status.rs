@@ -45,6 +45,82 @@ pub struct Status {
     pub is_removed: bool,
     /// The reason why it has halted, if it has.
     pub halted: Option<String>,
+    /// Its present problems, at most one of each kind.
+    pub problems: Vec<Problem>,
+    /// The `Machine::VERSION` of its state machine; `None` for a state machine of bytes, and for a release that does not tell.
+    pub version: Option<u32>,
+    /// The highest version of commands and snapshots that it writes. It rises when all members can read a higher one.
+    pub cluster_version: Option<u32>,
+    /// A number that tells apart clusters that were founded under the same id, if the cluster has one.
+    pub origin: Option<u64>,
+    /// A random number of this start of a handle. Copies of one folder differ in it.
+    pub start: Option<u64>,
+    /// Facts for the other members.
+    pub(crate) gossip: Gossip,
+}
+
+/// Something that needs an operator, although the member runs. It ends when its cause is gone.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Problem {
+    /// Its kind.
+    pub kind: ProblemKind,
+    /// Its cause and its remedy, in one line.
+    pub text: String,
+}
+
+/// The kind of a [`Problem`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub enum ProblemKind {
+    /// A kind that only a later release knows.
+    Other,
+    /// Another cluster answers at an address of this deployment.
+    Split,
+    /// The member's snapshots fail, so its log grows.
+    Snapshot,
+    /// Newer commands are refused and newer snapshots wait, because a member may not be able to read them.
+    Upgrade,
+    /// The states of members differ.
+    Diverged,
+    /// A member does not catch up.
+    Lagging,
+    /// `Machine::tend` has panicked.
+    Tend,
+    /// A certificate expires soon, or its renewed files cannot be used.
+    Certificate,
+}
+
+impl ProblemKind {
+    /// All kinds. The order gives their numbers on the wire.
+    pub const ALL: &[Self] =
+        &[Self::Other, Self::Split, Self::Snapshot, Self::Upgrade, Self::Diverged, Self::Lagging, Self::Tend, Self::Certificate];
+
+    /// The name in JSON and in metrics.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Other => "other",
+            Self::Split => "split",
+            Self::Snapshot => "snapshot",
+            Self::Upgrade => "upgrade",
+            Self::Diverged => "diverged",
+            Self::Lagging => "lagging",
+            Self::Tend => "tend",
+            Self::Certificate => "certificate",
+        }
+    }
+}
+
+/// The facts by which handles agree on an encoding and compare their states (`server/handle/survey`).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Gossip {
+    /// True if the member may write the second encoding of values.
+    pub writes_second_format: bool,
+    /// The entry at which a leader wants the states to be compared.
+    pub compare_at: Option<LogIndex>,
+    /// An entry, and the fingerprint of the member's state there.
+    pub sample: Option<(LogIndex, u64)>,
 }
 
 /// A member, as another one sees it.

@@ -65,6 +65,11 @@ impl Reader {
         Self(bytes)
     }
 
+    #[cfg(feature = "server")]
+    pub const fn is_at_end(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub fn number(&mut self) -> Option<u64> {
         let mut number = 0;
         for shift in (0..64).step_by(7) {

@@ -384,7 +384,7 @@ where
     T: AsyncRead + AsyncWrite + Unpin,
 {
     let mut bytes = BytesMut::new();
-    codec::encode_hello(&Hello { cluster, from: None, to: node, boot: BootNumber(0) }, &mut bytes);
+    codec::encode_client_hello(&Hello { cluster, from: None, to: node, boot: BootNumber(0) }, &mut bytes);
     let said = async {
         stream.write_all(&bytes).await?;
         stream.flush().await

@@ -37,6 +37,7 @@ use crate::node::request::{Refused, Reply, Request};
 use crate::node::{Backlog, Node, NodeConfig};
 use crate::observation::Observation;
 use crate::process::{Boot, DiskOp, Effect, Effects, Input, OpId, Process, RequestId};
+use crate::status::ProblemKind;
 use crate::store::log_store::LogOp;
 use crate::types::{LocalTime, LogIndex, NodeId, Term};
 
@@ -50,6 +51,8 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     /// The addresses that members or an operator have told since the start. They come before those of the log.
     pub(super) heard_addresses: Mutex<BTreeMap<NodeId, String>>,
     pub(super) profile: Profile,
+    /// No other lock is taken under this one.
+    pub(super) problems: Mutex<BTreeMap<ProblemKind, String>>,
     /// Held while a piece of a backup is read.
     pub(super) backups: Arc<Semaphore>,
     /// The last entry that the node has applied.
@@ -106,6 +109,8 @@ pub(super) struct NodeState<S: StateMachine> {
     open: BTreeMap<RequestId, ReplyTo>,
     next_request: u64,
     pub(super) halted: Option<&'static str>,
+    /// The details of a halt that neither the state machine nor a store describes.
+    last_words: Option<String>,
     stopping: bool,
     /// True if the state machine works beside the node, or is about to.
     pub(super) applies: bool,
@@ -192,6 +197,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             open,
             next_request: 0,
             halted,
+            last_words: None,
             stopping,
             applies,
             inspectors: 0,
@@ -205,6 +211,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             peers,
             heard_addresses: Mutex::default(),
             profile,
+            problems: Mutex::default(),
             backups: Arc::new(Semaphore::new(1)),
             applied: Arc::default(),
             counters: Counters::default(),
@@ -495,9 +502,18 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.back.notify_all();
     }
 
+    /// Halts the node unless it has halted already. The words follow the reason in the message.
+    pub(super) fn halt_because(&self, reason: &'static str, words: String) {
+        let state = &mut *self.state();
+        if state.halted.is_none() {
+            state.last_words = Some(words);
+            self.halt(state, reason);
+        }
+    }
+
     pub(super) fn describe(&self, state: &NodeState<S>, reason: &'static str) -> Halted {
         let AboutDisk { folder, failure } = self.env.about_disk();
-        let machine = state.node.machine_failure().map(str::to_owned);
+        let machine = state.node.machine_failure().map(str::to_owned).or_else(|| state.last_words.clone());
         let store = state.node.log_store_failure().map(str::to_owned).or_else(|| self.env.snapshot_store_failure());
         Halted { node: self.me, reason, machine, error: state.node.store_error().cloned(), folder, failure, store }
     }

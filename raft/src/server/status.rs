@@ -18,7 +18,7 @@ use crate::core::Core;
 use crate::membership::is_address;
 use crate::node::request::{Refused, Reply, Request};
 use crate::process::{DiskOp, DiskReply};
-use crate::status::{Breaker, Status};
+use crate::status::{Breaker, Problem, ProblemKind, Status};
 use crate::store::snapshot::file_name;
 use crate::types::{LogId, LogIndex, NodeId, SessionId};
 
@@ -38,8 +38,12 @@ pub(super) struct Profile {
     pub machine: Option<String>,
     /// The address at which the others reach this member. Its handshakes tell it.
     pub address: Option<String>,
+    /// See [`Status::origin`].
+    pub origin: Option<u64>,
+    /// See [`Status::start`].
+    pub start: Option<u64>,
     /// Returns whether the state machine can read a command.
-    pub can_read: Option<fn(&[u8]) -> bool>,
+    pub gate: Option<fn(&[u8]) -> bool>,
     /// True if queries of clients run beside the node, as commands do.
     pub has_slow_queries: bool,
     /// See [`Node::snapshot_in_proportion`](crate::node::Node::snapshot_in_proportion).
@@ -60,7 +64,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 return None;
             }
             Request::Command { session, ref command, .. }
-                if session != NO_SESSION && self.profile.can_read.is_some_and(|can_read| !can_read(command)) =>
+                if session != NO_SESSION && self.profile.gate.is_some_and(|can_read| !can_read(command)) =>
             {
                 // The leader may run a newer version, so only its word is final.
                 let leader = self.look(|node| node.core().and_then(Core::leader));
@@ -76,6 +80,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let (state, heard) = (self.state(), lock(&self.heard_addresses).clone());
         let mut status = state.node.status(self.env.now());
         (status.name, status.machine) = (self.profile.name.clone(), self.profile.machine.clone());
+        (status.origin, status.start) = (self.profile.origin, self.profile.start);
+        status.problems = lock(&self.problems).iter().map(|(&kind, text)| Problem { kind, text: text.clone() }).collect();
         if let Some(reason) = state.halted {
             (status.halted, status.role, status.leader) = (Some(self.describe(&state, reason).to_string()), None, None);
         }
@@ -89,6 +95,18 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             });
         }
         status
+    }
+
+    /// Shows a problem in the status, or ends it. The log tells of its beginning and its end.
+    pub(super) fn note_problem(&self, kind: ProblemKind, text: Option<String>) {
+        let (problems, node) = (&mut *lock(&self.problems), self.me.0);
+        match (problems.remove(&kind), &text) {
+            (None, Some(text)) if kind == ProblemKind::Diverged => tracing::error!(target: "squall", node, "{text}"),
+            (None, Some(text)) => tracing::warn!(target: "squall", node, "{text}"),
+            (Some(_), None) => tracing::info!(target: "squall", node, "the problem `{}` has ended", kind.name()),
+            _ => {}
+        }
+        problems.extend(text.map(|text| (kind, text)));
     }
 
     /// Notes an address of a member that the log may not know: the member has told it, or an operator has.

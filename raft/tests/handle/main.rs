@@ -4,9 +4,13 @@
 
 mod admin;
 mod calls;
+mod founding;
+mod health;
 mod joining;
 mod mistakes;
+mod routine;
 mod services;
 mod setup;
 mod told;
+mod values;
 mod versions;

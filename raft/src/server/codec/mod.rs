@@ -244,6 +244,13 @@ pub(super) fn encode_hello_knowing(kinds: u64, are_members: bool, address: Optio
     parts::encode_frame(Kind::Hello, &mirror, into);
 }
 
+/// Like [`encode_hello`], for a client of this release.
+pub(super) fn encode_client_hello(hello: &Hello, into: &mut BytesMut) {
+    let mut mirror = HelloMirror::from(hello);
+    mirror.reads_second_format = Some(true);
+    parts::encode_frame(Kind::Hello, &mirror, into);
+}
+
 /// Like [`encode_hello`], for a member that answers the client's pings.
 pub fn encode_welcome(hello: &Hello, into: &mut BytesMut) {
     let mut mirror = HelloMirror::from(hello);

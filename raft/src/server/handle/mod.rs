@@ -8,15 +8,19 @@
 
 mod backup;
 mod builder;
+mod encoding;
 mod events;
 mod finding;
+mod health;
 mod joining;
 mod machine;
 #[cfg(feature = "metrics")]
 mod metrics;
 mod reading;
 mod record;
+mod rivals;
 mod starting;
+mod survey;
 mod type_name;
 mod typed;
 mod upkeep;

@@ -16,7 +16,7 @@ use super::finding::{Search, draw_id};
 use super::joining::Join;
 use super::record::{self, Content, Record};
 use super::upkeep::Upkeep;
-use super::{BuildError, Builder, Consistency, Inner, Owner, Raft, Replicated, Role, nanos};
+use super::{BuildError, Builder, Consistency, Inner, Owner, Raft, Replicated, Role, health, nanos, rivals, survey};
 use crate::applier::StateMachine;
 use crate::config::Config;
 use crate::membership::is_address;
@@ -82,6 +82,7 @@ impl<M: Replicated> Builder<M> {
             Some(tls) => {
                 settings.is_loopback_only = false;
                 settings.name.get_or_insert_with(|| tls.name().to_owned());
+                settings.health.tls = Some(tls.clone());
                 tls.over(network)
             }
             None => network,
@@ -252,7 +253,7 @@ fn join_within_ns(settings: &Settings) -> u64 {
 async fn start<M: Replicated, E: Env>(
     env: E,
     boot: BootNumber,
-    settings: Settings,
+    mut settings: Settings,
     file: Option<PeersFile>,
     machine: M::Inner,
     tap: Option<Box<dyn Tap<M::Inner>>>,
@@ -273,7 +274,9 @@ async fn start<M: Replicated, E: Env>(
         name: settings.name.clone(),
         machine: Some(record.machine.clone()),
         address: Some(address.clone()),
-        can_read: Some(M::can_read),
+        origin: None,
+        start: Some(env.entropy()),
+        gate: Some(survey::gate::<M>(&machine)),
         has_slow_queries: !machine.is_quick(),
         snapshots_in_proportion: !settings.has_own_schedule && (raft.snapshots.entries, raft.snapshots.bytes) == SNAPSHOT_AFTER,
     };
@@ -308,7 +311,11 @@ async fn start<M: Replicated, E: Env>(
     edited.chain(answered).for_each(|(node, address)| inner.hear_address(node, &address));
     let Settings { snapshot_interval, stops_when_removed, role, .. } = settings;
     let upkeep = Upkeep { list: settings.list.clone(), file, snapshot_interval, stops_when_removed };
-    let owner = Owner { upkeep: env.spawn(upkeep.run(Arc::clone(&inner))), inner: Arc::clone(&inner) };
+    let (health, list, member) = (std::mem::take(&mut settings.health), settings.list.clone(), Arc::clone(&inner));
+    let upkeep = async move {
+        tokio::join!(biased; upkeep.run(Arc::clone(&member)), health.watch(&member), rivals::watch(&member, &list));
+    };
+    let owner = Owner { upkeep: env.spawn(upkeep), inner: Arc::clone(&inner) };
     let raft = Raft { client: inner.client.clone(), inner, _owner: Some(Arc::new(Mutex::new(owner))) };
 
     // This waits until the disk is read, and decodes the state.
@@ -324,13 +331,8 @@ async fn start<M: Replicated, E: Env>(
         raft.inner.has_joined.store(true, Ordering::Release);
     }
     let beside = Raft { _owner: None, ..raft.clone() };
-    env.spawn(async move {
-        tokio::select! {
-            biased;
-            _ = beside.ended() => {}
-            () = M::tend(beside.clone()) => {}
-        }
-    });
+    survey::begin(beside.clone()).await;
+    env.spawn(health::tend(beside));
     tracing::info!(target: "squall", node = id.0, "serves cluster {} at {}", record.cluster, raft.address());
     Ok(raft)
 }

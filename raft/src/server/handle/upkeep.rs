@@ -56,8 +56,6 @@ impl Upkeep {
         loop {
             let status = inner.status();
             if status.role.is_some() {
-                #[cfg(feature = "metrics")]
-                super::metrics::publish(&status, &inner.stats());
                 match file.as_mut().map(|file| file.exchange(&status)) {
                     Some(Ok(edited)) => edited.iter().for_each(|(node, address)| inner.hear_address(*node, address)),
                     Some(Err(why)) => tracing::warn!(target: "squall", node = inner.id.0, "{why}"),
@@ -71,10 +69,6 @@ impl Upkeep {
                 }
             }
             inner.pause(if status.role.is_some() { ROUND_NS } else { LOOK_NS }).await;
-            #[cfg(feature = "metrics")]
-            if status.role.is_some() && inner.hub.view().is_err() {
-                super::metrics::publish(&inner.status(), &inner.stats());
-            }
         }
     }
 

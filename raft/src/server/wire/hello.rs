@@ -45,6 +45,9 @@ pub(in crate::server) struct HelloMirror {
     /// The address of the sender, if it is a member that knows it. A client names that of a member, when it invites a new node.
     #[prost(string, optional, tag = "8")]
     pub(in crate::server) address: Option<String>,
+    /// Set by a client that reads answers in the second encoding of values.
+    #[prost(bool, optional, tag = "9")]
+    pub(in crate::server) reads_second_format: Option<bool>,
 }
 
 /// The abilities of the sender of a handshake.
@@ -58,11 +61,13 @@ pub(in crate::server) struct Abilities {
     pub(in crate::server) are_members: bool,
     /// The address of a member that it names.
     pub(in crate::server) address: Option<String>,
+    /// True if it reads answers in the second encoding of values.
+    pub(in crate::server) reads_second_format: bool,
 }
 
 impl Default for Abilities {
     fn default() -> Self {
-        Self { answers_pings: false, kinds: KINDS_AT_FIRST, are_members: false, address: None }
+        Self { answers_pings: false, kinds: KINDS_AT_FIRST, are_members: false, address: None, reads_second_format: false }
     }
 }
 
@@ -74,6 +79,7 @@ pub(in crate::server) fn decode_hello(payload: impl Payload) -> Result<(Hello, A
         kinds: mirror.kinds.unwrap_or(KINDS_AT_FIRST),
         are_members: mirror.are_members == Some(true),
         address: mirror.address.take().filter(|address| is_address(address)),
+        reads_second_format: mirror.reads_second_format == Some(true),
     };
     Ok((mirror.try_into()?, abilities))
 }
@@ -89,6 +95,7 @@ impl From<&Hello> for HelloMirror {
             kinds: None,
             are_members: None,
             address: None,
+            reads_second_format: None,
         }
     }
 }

@@ -7,13 +7,16 @@ use bytes::Bytes;
 use super::message::MEMBERS_MAX;
 use crate::greeting::fields::{Reader, Writer};
 use crate::observation::RoleKind;
-use crate::status::{Breaker, Kind, Member, Status};
+use crate::status::{Breaker, Gossip, Kind, Member, Problem, ProblemKind, Status};
 use crate::types::{ClusterId, LogIndex, NodeId, Term};
 
 /// The order gives the numbers on the wire.
 const ROLES: [RoleKind; 4] = [RoleKind::Follower, RoleKind::PreCandidate, RoleKind::Candidate, RoleKind::Leader];
 const KINDS: [Kind; 3] = [Kind::Voter, Kind::Learner, Kind::Witness];
 const BREAKERS: [Breaker; 3] = [Breaker::Closed, Breaker::Open, Breaker::HalfOpen];
+
+/// More than any release has kinds of problems.
+const PROBLEMS_MAX: usize = 256;
 
 pub(super) fn encode(status: &Status) -> Bytes {
     let number = |to: &mut Writer, number: Option<u64>| to.optional(number, |to, number| _ = to.number(number));
@@ -34,6 +37,13 @@ pub(super) fn encode(status: &Status) -> Bytes {
         number(to, member.breaker.map(|breaker| breaker as u64));
         number(to, member.differs_at.map(|index| index.0));
     });
+    to.list(&status.problems, |to, problem| to.number(problem.kind as u64).text(&problem.text));
+    for field in [status.version.map(u64::from), status.cluster_version.map(u64::from), status.origin, status.start] {
+        number(to, field);
+    }
+    to.number(status.gossip.writes_second_format.into());
+    number(to, status.gossip.compare_at.map(|index| index.0));
+    to.optional(status.gossip.sample, |to, (index, fingerprint)| _ = to.number(index.0).number(fingerprint));
     fields.into_bytes().into()
 }
 
@@ -41,7 +51,7 @@ pub(super) fn encode(status: &Status) -> Bytes {
 pub(super) fn decode(bytes: Bytes) -> Option<Status> {
     let from = &mut Reader::of(bytes);
     let mut count = 0;
-    Some(Status {
+    let status = Status {
         cluster: ClusterId(from.number()?),
         id: NodeId(from.number()?),
         term: Term(from.number()?),
@@ -62,6 +72,30 @@ pub(super) fn decode(bytes: Bytes) -> Option<Status> {
             // Voters, outgoing voters and learners have this limit each.
             decode_member(from).filter(|_| count <= 3 * MEMBERS_MAX)
         })?,
+        ..Status::default()
+    };
+    // The status of an older release ends here.
+    if from.is_at_end() { Some(status) } else { decode_rest(from, status) }
+}
+
+fn decode_rest(from: &mut Reader, status: Status) -> Option<Status> {
+    let (version, mut count) = (|from: &mut Reader| from.number()?.try_into().ok(), 0);
+    Some(Status {
+        problems: from.list(|from| {
+            count += 1;
+            let kind = one_of(from, ProblemKind::ALL).unwrap_or(ProblemKind::Other);
+            Some(Problem { kind, text: from.text()? }).filter(|_| count <= PROBLEMS_MAX)
+        })?,
+        version: from.optional(version)?,
+        cluster_version: from.optional(version)?,
+        origin: from.optional(Reader::number)?,
+        start: from.optional(Reader::number)?,
+        gossip: Gossip {
+            writes_second_format: from.number()? != 0,
+            compare_at: from.optional(Reader::number)?.map(LogIndex),
+            sample: from.optional(|from| Some((LogIndex(from.number()?), from.number()?)))?,
+        },
+        ..status
     })
 }
 
@@ -87,7 +121,7 @@ mod tests {
     use crate::types::LogId;
 
     #[test]
-    fn a_status_comes_back_whole_and_a_part_of_one_does_not() {
+    fn a_status_comes_back_whole_and_only_the_part_of_an_older_release_is_one_too() {
         let member = |(at, (kind, breaker)): (usize, (Kind, Breaker))| Member {
             id: NodeId(at as u64),
             kind,
@@ -98,7 +132,7 @@ mod tests {
             differs_at: Some(LogIndex(13)),
         };
         for role in ROLES {
-            let status = Status {
+            let older = Status {
                 cluster: ClusterId(1),
                 id: NodeId(2),
                 name: Some("name".into()),
@@ -115,9 +149,19 @@ mod tests {
                 members: KINDS.into_iter().zip(BREAKERS).enumerate().map(member).collect(),
                 is_removed: true,
                 halted: Some("halted".into()),
+                ..Status::default()
+            };
+            let status = Status {
+                problems: ProblemKind::ALL.iter().map(|&kind| Problem { kind, text: kind.name().into() }).collect(),
+                version: Some(15),
+                cluster_version: Some(16),
+                origin: Some(17),
+                start: Some(18),
+                gossip: Gossip { writes_second_format: true, compare_at: Some(LogIndex(19)), sample: Some((LogIndex(20), 21)) },
+                ..older.clone()
             };
             let bytes = encode(&status);
-            assert!((0..bytes.len()).all(|len| decode(bytes.slice(..len)).is_none()));
+            assert_eq!(Vec::from_iter((0..bytes.len()).filter_map(|len| decode(bytes.slice(..len)))), [older]);
             assert_eq!(decode(bytes), Some(status));
         }
     }

@@ -1,0 +1,1 @@
+//! The bytes of commands, answers and states.

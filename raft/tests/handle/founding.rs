@@ -1,0 +1,1 @@
+//! One deployment has one cluster.

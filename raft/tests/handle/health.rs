@@ -1,0 +1,1 @@
+//! Problems show in the status and in metrics.

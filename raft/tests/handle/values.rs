@@ -1,0 +1,1 @@
+//! Values keep their meaning in commands, answers and snapshots.
