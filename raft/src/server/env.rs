@@ -49,6 +49,11 @@ pub trait Env: Clone + Send + Sync + 'static {
         self.spawn(async move { work() });
     }
 
+    /// Like [`Self::work`], for rare work that does not need the state machine. Commands must not wait for it.
+    fn work_apart(&self, work: impl FnOnce() + Send + 'static) {
+        self.spawn(async move { work() });
+    }
+
     /// Listens for connections at an address.
     ///
     /// # Errors
@@ -92,6 +97,11 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// The time after which a handshake gives up its place if no other place is free. By default it keeps it until its deadline.
     fn crowded_handshake_ns(&self) -> Option<u64> {
         None
+    }
+
+    /// The reason why the certificates of this side need an operator, if there is one. A handle asks once a second.
+    fn certificate_problem(&self) -> impl Future<Output = Option<String>> + Send {
+        std::future::ready(None)
     }
 
     /// Carries out one operation on the node's folder. The driver starts one after the other.

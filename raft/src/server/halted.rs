@@ -28,6 +28,8 @@ pub struct Halted {
     pub failure: Option<String>,
     /// The failure of a user's log store or snapshot store, or the reason why it was refused.
     pub store: Option<String>,
+    /// True if the member runs in a handle, which has other remedies than a server.
+    pub(super) has_handle: bool,
 }
 
 impl fmt::Display for Halted {
@@ -89,6 +91,7 @@ mod tests {
             failure,
             store: None,
             machine: None,
+            has_handle: false,
         }
     }
 

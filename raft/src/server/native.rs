@@ -167,6 +167,10 @@ impl Env for Native {
         self.worker.begin(|| self.runtime(), work);
     }
 
+    fn work_apart(&self, work: impl FnOnce() + Send + 'static) {
+        WorkThread::default().begin(|| self.runtime(), work);
+    }
+
     async fn listen(&self, address: &str) -> io::Result<TcpListener> {
         let at = self.look_up(address).await?[0];
         // Accepted connections inherit the settings of this socket.

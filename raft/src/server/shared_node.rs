@@ -515,7 +515,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let AboutDisk { folder, failure } = self.env.about_disk();
         let machine = state.node.machine_failure().map(str::to_owned).or_else(|| state.last_words.clone());
         let store = state.node.log_store_failure().map(str::to_owned).or_else(|| self.env.snapshot_store_failure());
-        Halted { node: self.me, reason, machine, error: state.node.store_error().cloned(), folder, failure, store }
+        let has_handle = self.profile.machine.is_some();
+        Halted { node: self.me, reason, machine, error: state.node.store_error().cloned(), folder, failure, store, has_handle }
     }
 
     fn set_alarm(&self, state: &NodeState<S>) {

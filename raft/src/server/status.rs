@@ -42,6 +42,10 @@ pub(super) struct Profile {
     pub origin: Option<u64>,
     /// See [`Status::start`].
     pub start: Option<u64>,
+    /// A digest of the list of `join`. Its handshakes tell it.
+    pub list: Option<u64>,
+    /// The address and the origin of a copy of this member that has called.
+    pub copy: Arc<std::sync::Mutex<Option<(String, Option<u64>)>>>,
     /// Returns whether the state machine can read a command.
     pub gate: Option<fn(&[u8]) -> bool>,
     /// True if queries of clients run beside the node, as commands do.
@@ -135,7 +139,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         };
         self.env.spawn(async move {
             let env = this.env.disk_beside().unwrap_or_else(|| this.env.clone());
-            let reply = match env.disk(DiskOp::Read { file: file_name(last), offset, len: PIECE_BYTES }).await {
+            let len = PIECE_BYTES.min(u64::from(this.limits.codec.message_bytes_max) / 2);
+            let reply = match env.disk(DiskOp::Read { file: file_name(last), offset, len }).await {
                 Ok(DiskReply::Bytes(bytes)) => Reply::SnapshotBytes(bytes),
                 _ => Reply::Refused(Refused::NoSnapshot),
             };

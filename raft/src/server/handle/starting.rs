@@ -275,6 +275,8 @@ async fn start<M: Replicated, E: Env>(
         machine: Some(record.machine.clone()),
         address: Some(address.clone()),
         origin: None,
+        list: None,
+        copy: Arc::default(),
         start: Some(env.entropy()),
         gate: Some(survey::gate::<M>(&machine)),
         has_slow_queries: !machine.is_quick(),
