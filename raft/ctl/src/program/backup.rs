@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::json;
 use squall_raft::node::request::Refused as Refusal;
+use squall_raft::server::files::private;
 use squall_raft::server::handle;
 use squall_raft::{Failure, LogIndex};
 
@@ -51,7 +52,9 @@ pub(super) async fn backup(client: &Client, file: &Path) -> Result<Report, Stop>
 }
 
 async fn download(client: &Client, draft: &Path) -> Result<(LogIndex, u64), Stop> {
-    let (mut file, mut bytes) = (File::create(draft).map_err(about(draft))?, 0);
+    // A draft that was left here may be open to others.
+    drop(fs::remove_file(draft));
+    let (mut file, mut bytes) = (private::file().create_new(true).open(draft).map_err(about(draft))?, 0);
     let mut backup = watched(client, client.backup()).await?;
     while let Some(piece) = backup.next().await? {
         file.write_all(&piece).map_err(about(draft))?;

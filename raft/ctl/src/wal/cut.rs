@@ -7,11 +7,13 @@
 //! volumes, the files are copied.
 
 use std::ffi::OsStr;
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, ErrorKind, Seek as _, SeekFrom, Write as _};
 use std::ops::Range;
 use std::os::unix::fs::{FileExt as _, symlink};
 use std::path::{Path, PathBuf};
+
+use squall_raft::server::files::private;
 
 use crate::shell;
 
@@ -50,9 +52,9 @@ impl Cut {
     pub fn make(above: &Path, log: &Path) -> Result<Self, NotKept> {
         for number in 1..=CUTS_MAX {
             let path = above.join(format!("cut-{number}"));
-            match fs::create_dir(&path) {
+            match private::folder().create(&path) {
                 Ok(()) => {
-                    let why = format!("Taken out of {} by `squall wal repair`.\n", log.display());
+                    let why = format!("Taken out of {} by `{} wal repair`.\n", log.display(), shell::command());
                     return Ok(Self { log: log.to_owned(), path, why });
                 }
                 Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
@@ -72,7 +74,7 @@ impl Cut {
         let mut target = self.path.join(name);
         if source.parent() == Some(&self.log) && is_taken(name) {
             let below = self.path.join(BELOW);
-            at(&below, fs::create_dir_all(&below))?;
+            at(&below, private::folder().recursive(true).create(&below))?;
             target = below.join(name);
         }
         at(&target, keep(source, &target))?;
@@ -94,7 +96,7 @@ impl Cut {
     /// Makes the copies and the reasons durable. Nothing may be changed before this.
     pub fn seal(&self) -> Result<(), NotKept> {
         let path = self.path.join(WHY);
-        let written = File::create(&path).and_then(|mut file| {
+        let written = private::create(&path).and_then(|mut file| {
             file.write_all(self.why.as_bytes())?;
             file.sync_all()
         });
@@ -129,7 +131,7 @@ fn sync(path: &Path) -> io::Result<()> {
 fn keep(source: &Path, target: &Path) -> io::Result<()> {
     let metadata = fs::symlink_metadata(source)?;
     if metadata.is_dir() {
-        fs::create_dir(target)?;
+        private::folder().create(target)?;
         for entry in fs::read_dir(source)? {
             let entry = entry?;
             keep(&entry.path(), &target.join(entry.file_name()))?;
@@ -150,7 +152,7 @@ fn keep(source: &Path, target: &Path) -> io::Result<()> {
 /// Copies a part of a file. Long runs of zeros are not written, so that reserved space takes no space in the copy.
 pub(super) fn copy_part(source: &Path, target: &Path, part: &Range<u64>) -> io::Result<()> {
     let source = File::open(source)?;
-    let mut target = OpenOptions::new().write(true).create_new(true).open(target)?;
+    let mut target = private::file().create_new(true).open(target)?;
     let mut buffer = vec![0; COPY_BYTES];
     let mut at = part.start;
     while at < part.end {

@@ -7,6 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::path::Path;
 
+use squall_raft::server::files::private;
 use squall_raft::{ClusterId, Folder, NodeId};
 
 use super::messages;
@@ -42,7 +43,7 @@ pub(super) fn not_empty(out: &Path, found: &str) -> Refused {
 
 /// Takes the new folder for this command alone. Another one may have used it since it was checked.
 fn claim(out: &Path) -> Result<(), Refused> {
-    match fs::create_dir_all(out).and_then(|()| fs::create_dir(out.join(DRAFT))) {
+    match private::folder().recursive(true).create(out).and_then(|()| private::folder().create(out.join(DRAFT))) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => return Err(not_empty(out, "files in it")),
         made => made.map_err(messages::about(out))?,
     }

@@ -10,13 +10,13 @@
 //!
 //! Not here: operations in the open folder (`real`).
 
-use std::fs::{self, File, OpenOptions, TryLockError};
+use std::fs::{self, File, TryLockError};
 use std::io::{self, ErrorKind, Read as _, Write as _};
-use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 
 use super::real::list;
-use super::{Failure, Files, failed, leaving};
+use super::{Failure, Files, failed, leaving, private};
 use crate::checksum::crc32c;
 use crate::store::format::SECTOR_BYTES;
 use crate::store::names::{Owner, reserve_name};
@@ -161,7 +161,7 @@ fn make_room(log: &Path) {
 }
 
 fn make(path: &Path) -> Result<(), OpenError> {
-    let Err(source) = fs::create_dir_all(path) else { return Ok(()) };
+    let Err(source) = private::folder().recursive(true).create(path) else { return Ok(()) };
     let other = |above: &&Path| fs::metadata(above).is_ok_and(|metadata| !metadata.is_dir());
     let Some(blocked) = path.ancestors().find(other) else {
         return Err(failed(path, "made")(source).into());
@@ -194,7 +194,7 @@ pub(super) fn lock(folder: &Path) -> Result<Lock, OpenError> {
     leaving::wait_for(&folder.join(LOG));
     let path = folder.join(LOCK);
     // Not truncated: a start that does not get the lock must not change anything.
-    let opened = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(&path);
+    let opened = private::file().read(true).create(true).truncate(false).open(&path);
     let file = opened.map_err(failed(&path, "opened for writing"))?;
     loop {
         match file.try_lock() {
@@ -219,7 +219,7 @@ pub(super) fn lock_log(log: &Path, try_lock: fn(&File) -> Result<(), TryLockErro
 /// Checks that files can be made in the folder. Also removes the file that a killed start has left.
 fn check_writable(folder: &Path) -> Result<(), Failure> {
     let probe = folder.join(PROBE);
-    File::create(&probe).map_err(failed(&probe, "written"))?;
+    private::create(&probe).map_err(failed(&probe, "written"))?;
     fs::remove_file(&probe).map_err(failed(&probe, "removed"))
 }
 
@@ -312,13 +312,24 @@ fn above_on_its_file_system(folder: &Path) -> Result<impl Iterator<Item = &Path>
 /// Replaces the boot file as a whole: after a power loss it is the old one or the new one.
 pub(super) fn write_boot(path: &Path, folder: &File, boot: BootNumber) -> Result<(), Failure> {
     let (next, last) = (path.join(BOOT_NEXT), path.join(BOOT));
-    write_and_sync(&next, &text(boot)).map_err(failed(&next, "written"))?;
+    write_and_sync(path, &next, &text(boot)).map_err(failed(&next, "written"))?;
     fs::rename(&next, &last).map_err(failed(&last, "replaced"))?;
     folder.sync_all().map_err(failed(path, "synced"))
 }
 
-fn write_and_sync(path: &Path, text: &str) -> io::Result<()> {
-    let mut file = File::create(path)?;
+/// A repair often runs as root, and the server must still be able to read the file.
+fn give_to_owner_of_log(folder: &Path, file: &File) -> io::Result<()> {
+    let owner = file.metadata()?.uid();
+    if let Some(log) = fs::metadata(folder.join(LOG)).ok().filter(|log| log.uid() != owner) {
+        // Only root may give a file away.
+        let _ = fchown(file, Some(log.uid()), Some(log.gid()));
+    }
+    Ok(())
+}
+
+fn write_and_sync(folder: &Path, path: &Path, text: &str) -> io::Result<()> {
+    let mut file = private::create(path)?;
+    give_to_owner_of_log(folder, &file)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()
 }

@@ -15,6 +15,10 @@
 
 mod folder;
 
+// Shared with `squallctl`.
+#[doc(hidden)]
+pub mod private;
+
 mod leaving;
 
 mod direct;

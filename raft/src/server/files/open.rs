@@ -16,6 +16,7 @@ use std::path::Path;
 
 use rustix::io::Errno;
 
+use super::private;
 use crate::process::FileName;
 
 /// The most files that stay open without need. A process may open at least 256, and needs most of them for connections.
@@ -60,7 +61,7 @@ impl OpenFile {
 impl OpenFiles {
     /// Creates a file that does not exist.
     pub(super) fn create(&mut self, name: &FileName, path: &Path) -> io::Result<()> {
-        let file = self.open(OpenOptions::new().read(true).write(true).create_new(true), path)?;
+        let file = self.open(private::file().read(true).create_new(true), path)?;
         self.insert(name, file);
         Ok(())
     }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use super::folder::{open_folder, sync_above};
 use super::real::list;
-use super::{Failure, failed};
+use super::{Failure, failed, private};
 use crate::server::env::Env as _;
 use crate::server::native::Native;
 use crate::server::stores::{SnapshotSink, SnapshotStore};
@@ -29,7 +29,7 @@ impl FolderSnapshots {
     /// If the folder cannot be made, listed or synced.
     pub fn new(path: impl AsRef<Path>) -> Result<Self, Failure> {
         let path = path.as_ref();
-        fs::create_dir_all(path).map_err(failed(path, "made"))?;
+        private::folder().recursive(true).create(path).map_err(failed(path, "made"))?;
         // The working directory may change later.
         let path = fs::canonicalize(path).map_err(failed(path, "found"))?;
         for (file, _) in list(&path).map_err(failed(&path, "listed"))? {
@@ -53,7 +53,7 @@ impl SnapshotStore for FolderSnapshots {
     fn create(&mut self, last: LogId) -> io::Result<Box<dyn SnapshotSink>> {
         // Members that share the folder may write a snapshot of the same entry at the same time.
         let path = self.path.join(format!("{}-{:016x}", draft_name(last), Native::without_disk().entropy()));
-        let file = File::create_new(&path).map_err(failed(&path, "created"))?;
+        let file = private::file().create_new(true).open(&path).map_err(failed(&path, "created"))?;
         Ok(Box::new(Draft { store: self.clone(), last, path, file }))
     }
 
