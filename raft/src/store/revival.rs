@@ -12,9 +12,10 @@
 //!
 //! *The new cluster has an id of its own*, because an old member may return. Incarnations begin anew with it.
 //!
-//! Not here: the folders and the questions to the operator (the `squall` binary).
+//! Not here: the folders and the questions to the operator (`squallctl`).
 
 use std::mem;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -160,6 +161,20 @@ impl Survivor {
         let before = damaged.index.prev();
         self.last = self.log.id_at(before).unwrap_or_else(|| self.head());
         if before == LogIndex(0) { Err(RevivalError::Empty) } else { Ok(self) }
+    }
+
+    /// Ends the log before an entry, for example one whose command panics.
+    ///
+    /// # Errors
+    /// The entries before which the log can end, if this is none of them. The snapshot cannot be cut, and one entry must be left.
+    pub fn end_before(&mut self, index: LogIndex) -> Result<(), RangeInclusive<LogIndex>> {
+        let head = self.head();
+        let possible = head.index.max(LogIndex(1)).next()..=self.last.index.next();
+        if !possible.contains(&index) {
+            return Err(possible);
+        }
+        self.last = self.log.id_at(index.prev()).unwrap_or(head);
+        Ok(())
     }
 
     /// Writes the log of the new cluster into an empty folder. Returns its owner and its last entry, when all is durable.

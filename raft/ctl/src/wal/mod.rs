@@ -19,7 +19,7 @@ mod work;
 use std::path::{Path, PathBuf};
 
 use squall_raft::server::files::Place;
-use squall_raft::types::ClusterId;
+use squall_raft::types::{ClusterId, LogIndex};
 
 use crate::Refused;
 
@@ -64,6 +64,9 @@ pub enum Wal {
         /// The id of the new cluster [default: drawn].
         #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
         cluster: Option<u64>,
+        /// End the log before this entry, such as one whose command panics. It is left out, and so are all later ones.
+        #[arg(long, value_name = "INDEX")]
+        before: Option<u64>,
         /// Write the new folder. Without this, the result is only described. Acknowledged entries may be lost, and if the old
         /// members return, there are two clusters.
         #[arg(long)]
@@ -87,14 +90,17 @@ pub fn wal(command: &Wal) -> Result<u8, Refused> {
             discard_acknowledged: *discard_acknowledged,
             keep_in: keep_in.as_deref(),
         }),
-        Wal::Revive { dir, out, cluster, unsafe_new_cluster, discard_acknowledged, json } => revive::revive(revive::Wanted {
-            dir,
-            out,
-            cluster: cluster.map(ClusterId),
-            unsafe_new_cluster: *unsafe_new_cluster,
-            discard_acknowledged: *discard_acknowledged,
-            json: *json,
-        }),
+        Wal::Revive { dir, out, cluster, before, unsafe_new_cluster, discard_acknowledged, json } => {
+            revive::revive(revive::Wanted {
+                dir,
+                out,
+                cluster: cluster.map(ClusterId),
+                before: before.map(LogIndex),
+                unsafe_new_cluster: *unsafe_new_cluster,
+                discard_acknowledged: *discard_acknowledged,
+                json: *json,
+            })
+        }
     }
 }
 

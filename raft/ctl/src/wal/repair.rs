@@ -1,4 +1,4 @@
-//! `squall wal repair`: plans the changes that make a start accept a folder, and makes them if `--yes` is given.
+//! `wal repair`: plans the changes that make a start accept a folder, and makes them if `--yes` is given.
 //!
 //! `squall_raft::store::repair` plans the changes in the log, and checks them against the folder as it would be
 //! afterwards. [`super::around`] repairs the files around the log. Both become one list of steps ([`super::work`]). The

@@ -1,4 +1,4 @@
-//! `squall wal revive`: begins a new cluster with the folder of one survivor, if `--unsafe-new-cluster` is given.
+//! `wal revive`: begins a new cluster with the folder of one survivor, if `--unsafe-new-cluster` is given.
 //!
 //! The old folder is only read. [`new_folder`] makes the new one.
 //!
@@ -16,7 +16,7 @@ use squall_raft::server::handle::revive_record;
 use squall_raft::store::format::SegmentId;
 use squall_raft::store::revival::{RevivalError, Survivor};
 use squall_raft::store::{Identity, Options, StoreError};
-use squall_raft::types::{ClusterId, LogId, NodeId};
+use squall_raft::types::{ClusterId, LogId, LogIndex, NodeId};
 
 use super::survey::{IdJson, IdentityJson, list};
 use super::{DAMAGED, messages, new_folder, repair};
@@ -31,6 +31,7 @@ pub(super) struct Wanted<'a> {
     pub dir: &'a Path,
     pub out: &'a Path,
     pub cluster: Option<ClusterId>,
+    pub before: Option<LogIndex>,
     pub unsafe_new_cluster: bool,
     pub discard_acknowledged: bool,
     pub json: bool,
@@ -70,7 +71,12 @@ pub(super) fn revive(wanted: Wanted<'_>) -> Result<u8, Refused> {
         other => messages::refused(&other),
     })?;
     let mut disk = place.read_only();
-    let survivor = read(&mut disk)?.and_then(|survivor| match survivor.damaged() {
+    let mut survivor = read(&mut disk)?;
+    let left_out = match (&mut survivor, wanted.before) {
+        (Ok(survivor), Some(before)) => end_before(survivor, before, &place.log)?,
+        _ => String::new(),
+    };
+    let survivor = survivor.and_then(|survivor| match survivor.damaged() {
         Some(id) if !wanted.discard_acknowledged => Err(RevivalError::Damaged { id }),
         _ => survivor.without_damage(),
     });
@@ -84,7 +90,7 @@ pub(super) fn revive(wanted: Wanted<'_>) -> Result<u8, Refused> {
     }
     let mut found = RevivalJson::of(&place, &survivor);
     if !wanted.json {
-        messages::say(&describe(&survivor, &place.log));
+        messages::say(&describe(&survivor, &place.log, &left_out));
     }
     if wanted.unsafe_new_cluster {
         let cluster = wanted.cluster.unwrap_or_else(|| drawn(old));
@@ -110,6 +116,9 @@ impl Wanted<'_> {
         let mut command = format!("{} wal revive {dir} --out {out}", shell::command());
         if let Some(cluster) = self.cluster {
             command += &format!(" --cluster {cluster}");
+        }
+        if let Some(before) = self.before {
+            command += &format!(" --before {before}");
         }
         let flags = [
             (self.discard_acknowledged, " --discard-acknowledged"),
@@ -157,6 +166,21 @@ fn read(disk: &mut ReadOnly) -> Result<Result<Survivor, RevivalError>, Refused> 
     Ok(Survivor::read(Options::new(identity), &mut |op| disk.execute(op)))
 }
 
+/// Ends the log before an entry. Returns a line about the entries that are left out.
+fn end_before(survivor: &mut Survivor, before: LogIndex, log: &Path) -> Result<String, Refused> {
+    let last = survivor.last().index;
+    survivor.end_before(before).map_err(|possible| {
+        let because = match survivor.head().index {
+            _ if before > last => format!("the log ends with entry {last}; another member may have more"),
+            LogIndex(0) => "no entry would be left".to_owned(),
+            head => format!("the snapshot includes all entries up to {head}; another member or a backup may have an older one"),
+        };
+        let (log, (min, max)) = (shell::quoted(log), possible.into_inner());
+        Refused(format!("{log}: found `--before {before}`, expected {min} to {max}, because {because}"))
+    })?;
+    Ok(if before > last { String::new() } else { format!("the entries {before} to {last} are left out\n") })
+}
+
 /// Checks that the new folder can be made without a change of anything else.
 fn check_out(out: &Path, old: &Place) -> Result<(), Refused> {
     new_folder::check(out)?;
@@ -190,14 +214,14 @@ fn write(survivor: &mut Survivor, new: ClusterId, old: &mut ReadOnly, out: &Path
     })
 }
 
-fn describe(survivor: &Survivor, log: &Path) -> String {
+fn describe(survivor: &Survivor, log: &Path, left_out: &str) -> String {
     let Identity { cluster, me } = survivor.identity();
     let (head, last) = (survivor.head().index, survivor.last());
     let members =
         survivor.members().map_or_else(|| "not named by the log, so those of the servers' settings".to_owned(), members);
     let mut out = format!(
         "{}: node {} (incarnation {}) of cluster {cluster}\nits last members: {members}\n\
-         the new cluster has everything up to entry {} of term {}\n",
+         the new cluster has everything up to entry {} of term {}\n{left_out}",
         shell::quoted(log),
         me.node,
         me.incarnation,
