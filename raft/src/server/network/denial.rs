@@ -29,7 +29,7 @@ pub enum Denial {
     /// This side refuses the certificate of the other side.
     #[error("its certificate {0}")]
     Theirs(Flaw),
-    /// This side requires TLS. The other side sent something else, or hung up on the first message, as a member without TLS does.
+    /// This side requires TLS. The other side has sent something else.
     #[error("it speaks no TLS, and TLS is required here")]
     SpeaksNoTls,
     /// The other side requires TLS, and this side has none.

@@ -56,7 +56,7 @@ pub type Operation<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 
 /// Listens for connections and dials them. The meaning of an address is up to the network, but a change of the
 /// members takes only the form `host:port`.
 ///
-/// A network that wraps another one must pass on all four methods.
+/// A network that wraps another one must pass on all methods.
 pub trait Network: Send + Sync + 'static {
     /// Listens at an address, until the listener is dropped.
     ///
@@ -85,6 +85,14 @@ pub trait Network: Send + Sync + 'static {
     /// If the connection is refused. The server logs the error.
     fn admit(&self, accepted: Connection) -> Operation<'_, Option<Connection>> {
         Box::pin(async move { Ok(Some(accepted)) })
+    }
+
+    /// The reason why the certificates of this side need an operator, if there is one. A member shows it in its status.
+    ///
+    /// # Errors
+    /// If that cannot be found out. The status then shows the error.
+    fn certificate_problem(&self) -> Operation<'_, Option<String>> {
+        Box::pin(async { Ok(None) })
     }
 }
 
@@ -115,6 +123,10 @@ impl<N: Network + ?Sized> Network for Arc<N> {
 
     fn admit(&self, accepted: Connection) -> Operation<'_, Option<Connection>> {
         N::admit(self, accepted)
+    }
+
+    fn certificate_problem(&self) -> Operation<'_, Option<String>> {
+        N::certificate_problem(self)
     }
 }
 

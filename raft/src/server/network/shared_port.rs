@@ -60,6 +60,10 @@ impl<N: Network> Network for SharedPort<N> {
         self.network.addresses(name)
     }
 
+    fn certificate_problem(&self) -> Operation<'_, Option<String>> {
+        self.network.certificate_problem()
+    }
+
     fn admit(&self, accepted: Connection) -> Operation<'_, Option<Connection>> {
         Box::pin(async move {
             let Some(mut connection) = self.network.admit(accepted).await? else { return Ok(None) };

@@ -91,6 +91,10 @@ impl Env for Standard {
         Some(CROWDED_HANDSHAKE_NS)
     }
 
+    async fn certificate_problem(&self) -> Option<String> {
+        self.network.certificate_problem().await.unwrap_or_else(|error| Some(error.to_string()))
+    }
+
     fn disk(&self, op: DiskOp) -> impl Future<Output = Result<DiskReply, DiskError>> + Send {
         self.native.disk(op)
     }

@@ -7,7 +7,9 @@ use rcgen::ExtendedKeyUsagePurpose;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, ClientConnection, RootCertStore};
+use squall_raft::server::dialling::Trouble;
 use squall_raft::server::network::{Accept, Connection, Denial, Flaw, MemNetwork, Network, Operation, Tcp, Tls, TlsMode, Tunnel};
+use tokio::io::AsyncReadExt as _;
 use tokio_rustls::TlsConnector;
 
 use super::{Authority, Issued, denial};
@@ -162,4 +164,21 @@ async fn a_node_without_a_valid_certificate_of_a_member_is_no_peer_and_logs_why(
         until("a dial in the other direction", || a.stats().dial_failures > 0).await;
         assert_eq!([a.stats().connections, b.stats().connections], [0, 0]);
     }
+}
+
+#[tokio::test]
+async fn a_call_outlasts_a_proxy_that_hangs_up_while_its_member_restarts() {
+    let (network, ours, cluster) = (MemNetwork::new(), Authority::new("ours"), Cluster::new("tls-proxy", &["a"]));
+    let mut proxy = network.at("a").listen("a").await.unwrap();
+    let client = cluster.client(ours.tls("client:shop").over(network.at("shop")));
+    let restart = async {
+        for _ in 0..8 {
+            drop(proxy.accept().await.unwrap().read_u8().await);
+        }
+        let troubles = client.troubles();
+        assert!(troubles.values().all(|trouble| !matches!(trouble, Trouble::Denied { .. })), "{troubles:?}");
+        drop(proxy);
+        cluster.start(1, ours.tls("member:a").over(network.at("a"))).await
+    };
+    tokio::join!(write_and_read(&client, "patient"), restart);
 }

@@ -8,17 +8,20 @@ use std::fmt::Display;
 use std::sync::Arc;
 
 use rustls::client::Resumption;
+use rustls::crypto::WebPkiSupportedAlgorithms;
 use rustls::pki_types::{CertificateDer, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::version::TLS13;
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
+use webpki::{EndEntityCert, KeyUsage, anchor_from_trusted_cert};
 
+use super::expiry::Period;
 use super::material::{Material, Origin, TlsError};
 use super::verifier::{self, MembersOnly};
 use crate::server::network::denial::PROTOCOL;
-use crate::server::network::{Denial, Identity, Role};
+use crate::server::network::{Denial, Flaw, Identity, Role};
 
 pub(super) struct Credentials {
     pub(super) identity: Identity,
@@ -27,6 +30,8 @@ pub(super) struct Credentials {
     /// Our certificate, and then the intermediate ones.
     chain: Vec<CertificateDer<'static>>,
     origin: Origin,
+    /// The trusted authority that vouches for our certificate, and its file.
+    authority: (Option<Period>, Origin),
     of_dialled: Arc<MembersOnly>,
     of_accepted: Arc<dyn ClientCertVerifier>,
 }
@@ -68,6 +73,7 @@ impl Credentials {
 
         Ok(Self {
             identity,
+            authority: (period_of_signer(&authority.certificates()?, &chain, of_dialled.algorithms), authority.origin.clone()),
             accepting: Arc::new(accepting),
             dialling: Arc::new(dialling),
             chain,
@@ -91,8 +97,40 @@ impl Credentials {
         })
     }
 
+    /// Checks that our certificate is valid now.
+    pub(super) fn check_period(&self) -> Result<(), TlsError> {
+        let is_valid = |period: Period| (period.first_s..=period.last_s).contains(&UnixTime::now().as_secs());
+        if Period::of(&self.chain[0]).is_none_or(is_valid) { Ok(()) } else { Err(self.error(format!("it {}", Flaw::Expired))) }
+    }
+
+    /// A line for each certificate that soon expires, from ours up to its authority.
+    pub(super) fn warnings(&self, now_s: u64) -> Vec<String> {
+        let ours = [("the certificate", Period::of(&self.chain[0]), &self.origin)];
+        let intermediates = self.chain[1..].iter().map(|one| ("an intermediate certificate", Period::of(one), &self.origin));
+        let all = ours.into_iter().chain(intermediates).chain([("the CA certificate", self.authority.0, &self.authority.1)]);
+        all.filter_map(|(which, period, origin)| {
+            Some(origin.error(format!("{which} of {} {}, so renew it", self.identity, period?.warning(now_s)?)).to_string())
+        })
+        .collect()
+    }
+
     /// An error about our certificate.
     pub(super) fn error(&self, cause: impl Display) -> TlsError {
         self.origin.error(cause)
     }
+}
+
+/// The period of the authority that vouches longest for a chain. The others may be left from a rotation, and their end does no harm.
+fn period_of_signer(
+    authorities: &[CertificateDer<'_>],
+    chain: &[CertificateDer<'_>],
+    algorithms: WebPkiSupportedAlgorithms,
+) -> Option<Period> {
+    let (ours, now) = (EndEntityCert::try_from(&chain[0]).ok()?, UnixTime::now());
+    let has_signed = |authority: &&CertificateDer<'_>| {
+        anchor_from_trusted_cert(authority).is_ok_and(|anchor| {
+            ours.verify_for_usage(algorithms.all, &[anchor], &chain[1..], now, KeyUsage::client_auth(), None, None).is_ok()
+        })
+    };
+    authorities.iter().filter(has_signed).filter_map(Period::of).max_by_key(|period| period.last_s)
 }

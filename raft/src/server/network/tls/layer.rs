@@ -8,14 +8,19 @@
 use std::io::{self, ErrorKind};
 use std::net::Ipv4Addr;
 
+use bytes::BytesMut;
 use rustls::pki_types::ServerName;
 use rustls::{CommonState, InvalidMessage};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::{Tls, TlsMode, verifier};
+use crate::server::codec::encode_hello;
+use crate::server::frame::MAGIC;
 use crate::server::network::denial::TLS_HANDSHAKE;
 use crate::server::network::{Accept, Connection, Denial, Flaw, Identity, Network, Operation, Stream};
+use crate::server::wire::Hello;
+use crate::types::{BootNumber, ClusterId, NodeId};
 
 /// The most bytes that are read from a connection after its refusal.
 const LINGER_BYTES_MAX: u64 = 64 << 10;
@@ -28,6 +33,7 @@ pub(super) struct Layer {
 impl Network for Layer {
     fn listen<'a>(&'a self, address: &'a str) -> Operation<'a, Box<dyn Accept>> {
         Box::pin(async move {
+            self.tls.renew().await;
             self.tls.credentials().check_member().map_err(|error| io::Error::new(ErrorKind::InvalidInput, error))?;
             self.below.listen(address).await
         })
@@ -36,8 +42,11 @@ impl Network for Layer {
     fn dial<'a>(&'a self, address: &'a str) -> Operation<'a, Connection> {
         Box::pin(async move {
             match self.connect(self.below.dial(address).await?).await {
-                Err(error) if !speaks_no_tls(&error) => Err(error),
+                Err(error) if !is_hang_up(&error) && !is_other_protocol(&error) => Err(error),
                 Err(_) if self.tls.mode == TlsMode::Optional => self.below.dial(address).await,
+                Err(error) if is_hang_up(&error) && !self.answers_without_tls(address).await.unwrap_or(false) => {
+                    Err(io::Error::new(error.kind(), "it hung up in the TLS handshake"))
+                }
                 Err(_) => Err(Denial::SpeaksNoTls.into()),
                 connected => connected,
             }
@@ -62,10 +71,28 @@ impl Network for Layer {
             Err(Denial::SpeaksNoTls.into())
         })
     }
+
+    fn certificate_problem(&self) -> Operation<'_, Option<String>> {
+        Box::pin(async move {
+            self.tls.renew().await;
+            Ok(self.tls.problem())
+        })
+    }
 }
 
 impl Layer {
+    /// A member without TLS hangs up in a handshake, but so does a proxy whose member restarts. Only the first answers a greeting
+    /// in plain text. That greeting names no cluster and no node, and its connection serves nothing else.
+    async fn answers_without_tls(&self, address: &str) -> io::Result<bool> {
+        let (mut connection, mut greeting) = (self.below.dial(address).await?, BytesMut::new());
+        encode_hello(&Hello { cluster: ClusterId(0), from: None, to: NodeId(0), boot: BootNumber(0) }, &mut greeting);
+        connection.write_all(&greeting).await?;
+        connection.flush().await?;
+        Ok(connection.peek(MAGIC.len()).await? == MAGIC)
+    }
+
     async fn connect(&self, connection: Connection) -> io::Result<Connection> {
+        self.tls.renew().await;
         // The name is neither sent nor checked.
         let (facts, name) = (connection.facts.clone(), ServerName::from(Ipv4Addr::UNSPECIFIED));
         let stream = TlsConnector::from(self.tls.credentials().dialling.clone()).connect(name, connection).await?;
@@ -74,6 +101,7 @@ impl Layer {
     }
 
     async fn accept(&self, connection: Connection) -> io::Result<Connection> {
+        self.tls.renew().await;
         let facts = connection.facts.clone();
         let acceptor = TlsAcceptor::from(self.tls.credentials().accepting.clone());
         let mut stream = match acceptor.accept(connection).into_fallible().await {
@@ -105,9 +133,11 @@ async fn linger(mut stream: impl Stream) {
     }
 }
 
-/// Returns whether the other side has hung up, as a member without TLS does, or has answered in another protocol.
-fn speaks_no_tls(error: &io::Error) -> bool {
-    let of_tls = error.get_ref().and_then(|inner| inner.downcast_ref());
+fn is_hang_up(error: &io::Error) -> bool {
     matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset)
-        || matches!(of_tls, Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)))
+}
+
+fn is_other_protocol(error: &io::Error) -> bool {
+    let of_tls = error.get_ref().and_then(|inner| inner.downcast_ref());
+    matches!(of_tls, Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)))
 }

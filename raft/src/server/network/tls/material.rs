@@ -53,6 +53,10 @@ impl Material {
         })
     }
 
+    pub(super) fn texts(&self) -> [&[u8]; 3] {
+        [&self.authority, &self.certificate, &self.key].map(Pem::text)
+    }
+
     pub(super) fn given(authority: &[u8], certificate: &[u8], key: &[u8]) -> Self {
         let pem = |purpose: &str, text: &[u8]| Pem { origin: Origin(purpose.to_owned()), text: text.to_vec() };
         Self { authority: pem("authority", authority), certificate: pem("certificate", certificate), key: pem("key", key) }

@@ -3,7 +3,7 @@
 //! Each side shows a certificate of a trusted authority that states its role. The side that dials accepts only members. It does not
 //! compare host names, because members may move, and Raft's own handshake checks which member has answered.
 //!
-//! Read next: `material` for the files, `credentials` for their checks, `layer` for the handshakes.
+//! Read next: `material` for the files, `credentials` for their checks, `renewal` for new files, `layer` for the handshakes.
 
 mod material;
 
@@ -11,9 +11,14 @@ mod credentials;
 
 mod verifier;
 
+mod expiry;
+
+mod renewal;
+
 mod layer;
 
 use std::fmt;
+use std::panic::AssertUnwindSafe;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 
@@ -21,6 +26,7 @@ use self::credentials::Credentials;
 use self::layer::Layer;
 pub use self::material::TlsError;
 use self::material::{Material, Paths};
+use self::renewal::{Refusal, Watched};
 pub(super) use self::verifier::denial;
 use super::{Identity, Network, Role};
 use crate::server::tasks::lock;
@@ -51,10 +57,15 @@ struct Shared {
     identity: Identity,
     paths: Option<Paths>,
     credentials: Mutex<Arc<Credentials>>,
+    /// It changes by one assignment, so a panic leaves it whole.
+    watched: AssertUnwindSafe<Option<Arc<tokio::sync::Mutex<Watched>>>>,
+    refusal: Mutex<Option<Refusal>>,
 }
 
 impl Tls {
     /// Reads three PEM files. `authority` may hold several certificates. `certificate` may go on with intermediate ones.
+    ///
+    /// Renewed files are picked up before the next handshake. Until all three fit together, the previous ones stay in use.
     ///
     /// # Errors
     /// If a file cannot be read or has the wrong content, the key is that of another certificate, or the certificate states no role.
@@ -64,7 +75,7 @@ impl Tls {
         key: impl AsRef<Path>,
     ) -> Result<Self, TlsError> {
         let paths = [authority.as_ref(), certificate.as_ref(), key.as_ref()].map(Path::to_owned);
-        Self::new(&Material::read(&paths)?, Some(paths))
+        Self::new(Material::read(&paths)?, Some(paths))
     }
 
     /// Like [`Self::from_files`], with the contents of the files.
@@ -72,12 +83,19 @@ impl Tls {
     /// # Errors
     /// See [`Self::from_files`].
     pub fn from_pem(authority: impl AsRef<[u8]>, certificate: impl AsRef<[u8]>, key: impl AsRef<[u8]>) -> Result<Self, TlsError> {
-        Self::new(&Material::given(authority.as_ref(), certificate.as_ref(), key.as_ref()), None)
+        Self::new(Material::given(authority.as_ref(), certificate.as_ref(), key.as_ref()), None)
     }
 
-    fn new(material: &Material, paths: Option<Paths>) -> Result<Self, TlsError> {
-        let credentials = Credentials::new(material)?;
-        let shared = Shared { identity: credentials.identity.clone(), paths, credentials: Mutex::new(Arc::new(credentials)) };
+    fn new(material: Material, paths: Option<Paths>) -> Result<Self, TlsError> {
+        let credentials = Credentials::new(&material)?;
+        let watched = paths.as_ref().and_then(|paths| Watched::new(paths, material));
+        let shared = Shared {
+            identity: credentials.identity.clone(),
+            paths,
+            credentials: Mutex::new(Arc::new(credentials)),
+            watched: AssertUnwindSafe(watched.map(|watched| Arc::new(watched.into()))),
+            refusal: Mutex::default(),
+        };
         Ok(Self { shared: Arc::new(shared), mode: TlsMode::default() })
     }
 
@@ -111,13 +129,13 @@ impl Tls {
         Arc::new(Layer { tls: self.clone(), below: Box::new(network) })
     }
 
-    /// Reads the files again, and uses them for all later handshakes. Open connections stay.
+    /// Reads the files now, and tells whether they can be used. Handshakes pick them up without this call, too. Open connections stay.
     ///
     /// # Errors
     /// As [`Self::replace`], and if there are no files because the certificates were given as bytes.
     pub fn reload(&self) -> Result<(), TlsError> {
         let no_files = || self.credentials().error("it was not read from a file, so only `replace` can change it");
-        self.switch(&Material::read(self.shared.paths.as_ref().ok_or_else(no_files)?)?)
+        self.successor(&Material::read(self.shared.paths.as_ref().ok_or_else(no_files)?)?).map(|new| self.switch(new))
     }
 
     /// Uses these PEM contents for all later handshakes. Open connections stay.
@@ -131,10 +149,11 @@ impl Tls {
         certificate: impl AsRef<[u8]>,
         key: impl AsRef<[u8]>,
     ) -> Result<(), TlsError> {
-        self.switch(&Material::given(authority.as_ref(), certificate.as_ref(), key.as_ref()))
+        self.successor(&Material::given(authority.as_ref(), certificate.as_ref(), key.as_ref())).map(|new| self.switch(new))
     }
 
-    fn switch(&self, material: &Material) -> Result<(), TlsError> {
+    /// Credentials that may take the place of the present ones.
+    fn successor(&self, material: &Material) -> Result<Credentials, TlsError> {
         let (new, identity) = (Credentials::new(material)?, &self.shared.identity);
         if new.identity != *identity {
             return Err(new.error(format!("found {}, expected {identity} as before", new.identity)));
@@ -142,9 +161,12 @@ impl Tls {
         if identity.role() == Role::Member {
             new.check_member()?;
         }
+        Ok(new)
+    }
+
+    fn switch(&self, new: Credentials) {
         *lock(&self.shared.credentials) = Arc::new(new);
-        tracing::info!(target: "squall", "the certificates of {identity} are replaced");
-        Ok(())
+        tracing::info!(target: "squall", "the certificates of {} are replaced", self.shared.identity);
     }
 
     fn credentials(&self) -> Arc<Credentials> {
