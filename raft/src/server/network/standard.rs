@@ -63,6 +63,10 @@ impl Env for Standard {
         self.native.work(commands, work);
     }
 
+    fn work_apart(&self, work: impl FnOnce() + Send + 'static) {
+        self.native.work_apart(work);
+    }
+
     async fn listen(&self, address: &str) -> io::Result<Self::Listener> {
         self.network.listen(address).await
     }

@@ -1,0 +1,100 @@
+//! Finds the problems of a running member that stop no call: members that lag, certificates that expire, and a `tend` that panics.
+//!
+//! Not here: splits (`rivals`), and versions and differing states (`survey`).
+
+mod lag;
+
+mod tending;
+
+use std::collections::BTreeMap;
+
+use self::lag::{Lag, Position};
+pub(super) use self::tending::tend;
+use super::{Inner, Replicated};
+use crate::node::{UnderWay, Work};
+use crate::server::env::Env;
+use crate::status::{Breaker, ProblemKind, Status};
+use crate::types::NodeId;
+
+/// The time between two looks.
+const ROUND_NS: u64 = 1_000_000_000;
+
+/// The same while the member reads its disk, so that its first figures are not late.
+const STARTING_NS: u64 = 100_000_000;
+
+/// Looks at the member and reports its figures, until it has ended.
+pub(super) async fn watch<M: Replicated, E: Env>(inner: &Inner<M, E>) {
+    let mut lags = Lags::default();
+    #[cfg(feature = "metrics")]
+    let mut figures = super::metrics::Figures::default();
+    loop {
+        note(inner, ProblemKind::Certificate, inner.env.certificate_problem().await);
+        let snapshots = inner.running().map(|shared| shared.look(|node| node.snapshots_under_way())).ok();
+        let status = inner.status();
+        note(inner, ProblemKind::Lagging, lags.look(&status, snapshots.as_deref().unwrap_or_default()));
+        #[cfg(feature = "metrics")]
+        figures.publish(&inner.status(), &inner.stats());
+        match (status.role, snapshots) {
+            (None, None) => return,
+            (None, Some(_)) => inner.pause(STARTING_NS).await,
+            (Some(_), _) => inner.pause(ROUND_NS).await,
+        }
+    }
+}
+
+fn note<M: Replicated, E: Env>(inner: &Inner<M, E>, kind: ProblemKind, text: Option<String>) {
+    if let Some(shared) = inner.shared.upgrade() {
+        shared.note_problem(kind, text);
+    }
+}
+
+/// Each member watches its own state machine, and a leader the logs of the others.
+#[derive(Default)]
+struct Lags(BTreeMap<NodeId, Lag>);
+
+impl Lags {
+    /// Names the members that lag.
+    fn look(&mut self, status: &Status, snapshots: &[UnderWay]) -> Option<String> {
+        let mut before = std::mem::take(&mut self.0);
+        status.role?;
+        let mut lags = |node, done, missing| {
+            let concerns = |work: &&UnderWay| node == if let Work::Sending { to } = work.work { to } else { status.id };
+            let snapshot_bytes = snapshots.iter().filter(concerns).map(|work| work.bytes).reduce(u64::saturating_add);
+            self.0.entry(node).or_insert(before.remove(&node).unwrap_or_default()).look(Position {
+                done,
+                missing,
+                snapshot_bytes,
+            })
+        };
+        let (Status { id, applied_index, commit_index, last_index, .. }, mut lines) = (status, Vec::new());
+        if lags(*id, applied_index.0, commit_index.0.saturating_sub(applied_index.0)) {
+            lines.push(format!(
+                "node {id} does not catch up: it has applied {applied_index} of {commit_index} committed entries; look for a slow \
+                 or blocked command or read, and at its disk"
+            ));
+        }
+        // A member that cannot be reached is reported as that.
+        let reached = status.members.iter().filter(|member| member.breaker == Some(Breaker::Closed));
+        for (peer, missing) in reached.filter_map(|member| Some((member.id, member.lag?))) {
+            if lags(peer, last_index.0.saturating_sub(missing), missing) {
+                lines.push(format!(
+                    "node {peer} does not catch up: its log lacks {missing} of {last_index} entries; look at its disk, its network \
+                     and its warnings"
+                ));
+            }
+        }
+        (!lines.is_empty()).then(|| lines.join("; "))
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Health {
+    #[cfg(feature = "tls")]
+    pub tls: Option<crate::server::network::Tls>,
+}
+
+impl Health {
+    pub async fn watch<M: Replicated, E: Env>(self, inner: &Inner<M, E>) {
+        watch(inner).await;
+    }
+}
