@@ -45,6 +45,8 @@ pub(super) struct Cluster {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
+    /// Ask each given address and each member how it is, and name the problems. It needs no leader.
+    Status,
     #[command(flatten)]
     Online(Online),
     /// Write the folder of a new cluster's first member from a backup.
@@ -62,11 +64,9 @@ pub(super) enum Command {
     },
 }
 
-/// The commands that talk to a cluster.
+/// The commands that talk to one cluster.
 #[derive(Debug, Subcommand)]
 pub(super) enum Online {
-    /// Ask each member how it is, and name the problems. It needs no leader.
-    Status,
     /// List the members as the leader sees them.
     Members,
     /// Make the node at an address a voter: one that waits to be added, or a learner.

@@ -12,7 +12,7 @@ use squall_raft::server::files::private;
 use squall_raft::server::handle;
 use squall_raft::{Failure, LogIndex};
 
-use super::{Client, Report, Stop, watched};
+use super::{Client, Report, Stop, refusal_of_snapshot, watched};
 use crate::wal::messages::about;
 use crate::wal::new_folder;
 use crate::{Refused, shell, terminal};
@@ -43,6 +43,11 @@ pub(super) async fn backup(client: &Client, file: &Path) -> Result<Report, Stop>
         if matches!(written, Err(Stop::Cluster(Failure::Refused(Refusal::NoSnapshot)))) {
             written = download(client, &draft).await;
         }
+    }
+    if let (Err(Stop::Cluster(failure)), Some(leader)) = (&written, client.leader())
+        && let Some(why) = refusal_of_snapshot(client, leader.into(), failure).await
+    {
+        written = Err(Stop::Explained(why));
     }
     let (index, bytes) = written.inspect_err(|_| drop(fs::remove_file(&draft)))?;
     let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));

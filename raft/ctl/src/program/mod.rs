@@ -1,9 +1,11 @@
 //! The program: arguments in, exit code out.
 //!
-//! Read next: `status` shows a cluster, and `backup` writes and reads its files.
+//! Read next: `census` asks a cluster, `problems` judges it, `status` shows it, and `backup` writes and reads its files.
 
 mod arguments;
 mod backup;
+mod census;
+mod problems;
 mod status;
 
 use std::process::ExitCode;
@@ -11,10 +13,15 @@ use std::time::Duration;
 
 use clap::Parser as _;
 use serde_json::{Value, json};
+use squall_raft::node::request::Refused as Refusal;
+use squall_raft::server::cluster::Addresses as _;
+use squall_raft::server::env::Env as _;
 use squall_raft::server::network::{Standard, Tcp, Tls};
+use squall_raft::status::ProblemKind;
 use squall_raft::{ClusterClient, Failure, Native, Snapshot, Who};
 
 use self::arguments::{Cli, Cluster, Command, Online};
+use self::census::Census;
 use crate::{Refused, shown, terminal, wal};
 
 /// Exit code for a call that had no effect, and for a cluster with problems.
@@ -26,6 +33,9 @@ const UNKNOWN: u8 = 3;
 
 /// The time between two lines of progress.
 const PROGRESS: Duration = Duration::from_secs(2);
+
+/// A member may note a problem a moment after its refusal, so it is asked so often.
+const REASON_LOOKS: u32 = 10;
 
 type Client = ClusterClient<Standard>;
 
@@ -45,6 +55,8 @@ impl Report {
 /// The reason why a command has ended early.
 enum Stop {
     Cluster(Failure),
+    /// A refusal of the cluster, with the reason that a member has given.
+    Explained(String),
     Input(Refused),
 }
 
@@ -68,11 +80,13 @@ pub fn main() -> ExitCode {
     let ended = match command {
         Command::Wal { command } => wal::wal(&command).map_err(Stop::from),
         Command::Restore { file, out } => backup::restore(&file, &out).map_err(Stop::from).map(|report| show(&report, json)),
-        Command::Online(command) => run(&cluster, &command).map(|report| show(&report, json)),
+        Command::Status => run(&cluster, |env| look(env, &cluster)).map(|report| show(&report, json)),
+        Command::Online(command) => run(&cluster, |env| carry_out(env, &cluster, &command)).map(|report| show(&report, json)),
     };
     let code = ended.unwrap_or_else(|stop| {
         let (why, code) = match stop {
             Stop::Input(Refused(why)) => (why, USAGE),
+            Stop::Explained(why) => (why, FAILED),
             Stop::Cluster(failure) if failure.is_unknown() => {
                 (format!("{failure}; `squallctl status` shows the result"), UNKNOWN)
             }
@@ -95,8 +109,8 @@ fn show(report: &Report, json: bool) -> u8 {
     report.code
 }
 
-fn run(cluster: &Cluster, command: &Online) -> Result<Report, Stop> {
-    if cluster.at.is_empty() {
+fn run<F: Future<Output = Result<Report, Stop>>>(cluster: &Cluster, command: impl FnOnce(Standard) -> F) -> Result<Report, Stop> {
+    if cluster.at.as_slice().into_list().is_empty() {
         return Err(Refused("found no `--at`, expected the address of a member, such as `--at 10.0.0.4:7000`".to_owned()).into());
     }
     let env = match (&cluster.authority, &cluster.certificate, &cluster.key) {
@@ -107,18 +121,20 @@ fn run(cluster: &Cluster, command: &Online) -> Result<Report, Stop> {
         _ => Standard::new(Native::without_disk(), Tcp::default()),
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(Refused::from)?;
-    let report = runtime.block_on(async {
-        let client = ClusterClient::connect(env, &cluster.at).await?.within(cluster.timeout);
-        carry_out(&client, command).await
-    });
+    let report = runtime.block_on(command(env));
     // The lookup of a name may still wait.
     runtime.shutdown_background();
     report
 }
 
-async fn carry_out(client: &Client, command: &Online) -> Result<Report, Stop> {
+async fn look(env: Standard, cluster: &Cluster) -> Result<Report, Stop> {
+    let census = Census::take(&env, cluster.at.as_slice().into_list(), cluster.timeout).await?;
+    Ok(status::of_all(&census, env.certificate_problem().await))
+}
+
+async fn carry_out(env: Standard, cluster: &Cluster, command: &Online) -> Result<Report, Stop> {
+    let client = &ClusterClient::connect(env, &cluster.at).await?.within(cluster.timeout);
     let (member, text) = match command {
-        Online::Status => return Ok(status::of_all(client).await),
         Online::Members => return Ok(status::members(&watched(client, client.members()).await?)),
         Online::Snapshot { member } => return snapshots(client, member.as_deref()).await,
         Online::Backup { file } => return backup::backup(client, file).await,
@@ -149,13 +165,32 @@ async fn snapshots(client: &Client, member: Option<&str>) -> Result<Report, Stop
             Ok(other) => (format!("{other:?}"), None, false, None),
             Err(failure) => {
                 code = FAILED;
-                (failure.to_string(), None, false, Some(failure.to_string()))
+                let why = refusal_of_snapshot(client, member.clone(), &failure).await.unwrap_or_else(|| failure.to_string());
+                (why.clone(), None, false, Some(why))
             }
         };
         lines.push(format!("{member}: {text}"));
         objects.push(json!({ "member": member.to_string(), "index": index, "new": is_new, "error": error }));
     }
     Ok(Report { text: lines.join("\n"), json: json!({ "snapshots": objects }), code })
+}
+
+/// The reason why a member has refused a snapshot. The refusal carries none, but the member's status does.
+async fn refusal_of_snapshot(client: &Client, member: Who, failure: &Failure) -> Option<String> {
+    if *failure != Failure::Refused(Refusal::NoSnapshot) {
+        return None;
+    }
+    for _ in 0..REASON_LOOKS {
+        let status = client.status(member.clone()).await.ok().filter(|status| status.start.is_some())?;
+        let reasons =
+            status.problems.iter().filter(|problem| matches!(problem.kind, ProblemKind::Snapshot | ProblemKind::Upgrade));
+        let reasons = Vec::from_iter(reasons.map(|problem| problem.text.as_str()));
+        if !reasons.is_empty() {
+            return Some(format!("the request was refused by node {}: {}", status.id, reasons.join("; ")));
+        }
+        tokio::time::sleep(PROGRESS / REASON_LOOKS).await;
+    }
+    None
 }
 
 /// Waits for a call, and says now and then what the cluster is doing.

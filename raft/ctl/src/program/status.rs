@@ -1,31 +1,21 @@
-//! The tables of `status` and `members`, their JSON, and the problems that they show.
+//! The tables of `status` and `members`, and their JSON.
 
 use serde_json::{Value, json};
+use squall_raft::Status;
 use squall_raft::status::{Kind, Member};
-use squall_raft::{Failure, NodeId, Status};
 
-use super::{Client, FAILED, Report};
+use super::census::{Census, Row};
+use super::{Client, FAILED, Report, problems};
 use crate::shown;
-
-type Answer = (NodeId, String, Result<Status, Failure>);
 
 /// The cell of a value that is not known.
 const NONE: &str = "-";
 
-/// The status of the leader with the latest term. A former one may not know yet that it is deposed.
-fn leader(answers: &[Answer]) -> Option<&Status> {
-    answers
-        .iter()
-        .filter_map(|(.., status)| status.as_ref().ok())
-        .filter(|status| status.is_leader())
-        .max_by_key(|status| status.term)
-}
-
-pub(super) async fn of_all(client: &Client) -> Report {
-    let answers = client.statuses().await;
-    let (leader, problems) = (leader(&answers), problems(&answers));
-    let any = leader.or_else(|| answers.iter().find_map(|(.., status)| status.as_ref().ok()));
-    let row = |(id, address, status): &Answer| {
+/// `own` is a problem of the operator's certificate.
+pub(super) fn of_all(census: &Census, own: Option<String>) -> Report {
+    let (answers, leader, any) = (census.rows(), census.leader(), census.view());
+    let problems = Vec::from_iter(problems::all(census).into_iter().chain(own));
+    let row = |Row { id, address, status }: &Row<'_>| {
         let (seen, status) = (any.and_then(|any| any.member(*id)), status.as_ref().ok());
         let role = status.map_or("silent".to_owned(), |status| match (&status.halted, status.role) {
             (Some(_), _) => "halted".to_owned(),
@@ -34,7 +24,7 @@ pub(super) async fn of_all(client: &Client) -> Report {
         vec![
             id.to_string(),
             cell(status.and_then(|status| status.name.as_ref())),
-            address.clone(),
+            cell(Some(address).filter(|address| !address.is_empty())),
             cell(seen.map(|member| member.kind)),
             role,
             cell(status.map(|status| status.term)),
@@ -42,16 +32,18 @@ pub(super) async fn of_all(client: &Client) -> Report {
             cell(status.map(|status| status.applied_index)),
             cell(status.map(|status| status.snapshot.index)),
             cell(seen.and_then(|member| member.lag)),
+            cell(status.and_then(|status| status.version)),
+            cell(status.and_then(|status| status.cluster_version)),
         ]
     };
-    let head = ["ID", "NAME", "ADDRESS", "KIND", "ROLE", "TERM", "COMMIT", "APPLIED", "SNAPSHOT", "LAG"];
+    let head = ["ID", "NAME", "ADDRESS", "KIND", "ROLE", "TERM", "COMMIT", "APPLIED", "SNAPSHOT", "LAG", "VERSION", "WRITES"];
     let machine = any.and_then(|any| any.machine.as_ref());
     let title =
         format!("cluster {}{}", cell(any.map(|any| any.cluster)), machine.map(|name| format!(" of {name}")).unwrap_or_default());
     let verdict = if problems.is_empty() { "no problems".to_owned() } else { problems.join("\n") };
-    let object = |(id, address, status): &Answer| {
+    let object = |Row { id, address, status }: &Row<'_>| {
         let error = status.as_ref().err().map(ToString::to_string);
-        json!({ "id": id.0, "address": address, "status": status.as_ref().ok().map(status_json), "error": error })
+        json!({ "id": id.0, "address": address, "status": status.as_ref().ok().copied().map(status_json), "error": error })
     };
     Report {
         text: format!("{title}\n{}\n{verdict}", table(&head, answers.iter().map(row))),
@@ -64,27 +56,6 @@ pub(super) async fn of_all(client: &Client) -> Report {
             "problems": problems,
         }),
     }
-}
-
-fn problems(answers: &[Answer]) -> Vec<String> {
-    let mut problems = Vec::from_iter(leader(answers).is_none().then(|| "no member leads".to_owned()));
-    for (id, _, status) in answers {
-        match status {
-            Err(failure) => problems.push(format!("node {id} does not answer: {failure}")),
-            Ok(Status { halted: Some(reason), .. }) => problems.push(reason.clone()),
-            Ok(status) => {
-                if status.leader.is_none() && leader(answers).is_some() {
-                    problems.push(format!("node {id} does not hear the leader"));
-                }
-                let differing = status.members.iter().filter_map(|other| Some((other.id, other.differs_at?)));
-                problems.extend(
-                    differing
-                        .map(|(other, at)| format!("the state of node {id} differs from that of node {other} at entry {at}")),
-                );
-            }
-        }
-    }
-    problems
 }
 
 pub(super) fn members(members: &[Member]) -> Report {
@@ -105,12 +76,12 @@ pub(super) fn members(members: &[Member]) -> Report {
 
 /// One line about what a call may be waiting for.
 pub(super) async fn progress(client: &Client) -> String {
-    let answers = client.statuses().await;
-    let mut parts = problems(&answers);
-    for member in leader(&answers).iter().flat_map(|leader| &leader.members).filter(|member| member.kind == Kind::Learner) {
+    let census = Census::of_members(client).await;
+    let mut parts = problems::of_members(&census);
+    for member in census.leader().iter().flat_map(|leader| &leader.members).filter(|member| member.kind == Kind::Learner) {
         parts.extend(member.lag.map(|lag| format!("node {} lacks {lag} entries", member.id)));
     }
-    for status in answers.iter().filter_map(|(.., status)| status.as_ref().ok()) {
+    for (_, status) in &census.heard {
         parts.extend(
             status.snapshot_bytes_done.map(|bytes| format!("node {} is at {} MiB of a snapshot", status.id, bytes >> 20)),
         );
@@ -131,6 +102,9 @@ fn status_json(status: &Status) -> Value {
         "snapshot_index": status.snapshot.index.0,
         "members": Vec::from_iter(status.members.iter().map(member_json)),
         "halted": status.halted,
+        "version": status.version,
+        "cluster_version": status.cluster_version,
+        "problems": Vec::from_iter(status.problems.iter().map(|problem| json!({ "kind": problem.kind.name(), "text": problem.text }))),
     })
 }
 

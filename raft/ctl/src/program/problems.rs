@@ -1,0 +1,184 @@
+//! The problems that a [`Census`] shows, one line for each.
+//!
+//! Not here: the problems that a member finds by itself. They are quoted.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use squall_raft::Status;
+use squall_raft::status::Kind;
+
+use super::census::{Census, Row, is_one_cluster, own_address};
+
+/// The advice for any split. Either side may have writes that the other lacks.
+const KEEP_BOTH: &str = "stop the clients, and keep all folders until you have compared their data";
+
+/// All problems, the gravest first.
+pub(super) fn all(census: &Census) -> Vec<String> {
+    let parts = [other_clusters(census), copies(census), of_members(census), of_addresses(census)];
+    let mut said = BTreeSet::new();
+    parts.into_iter().flatten().chain(lost_quorum(census)).filter(|line| said.insert(line.clone())).collect()
+}
+
+/// The problems for which a call may be waiting.
+pub(super) fn of_members(census: &Census) -> Vec<String> {
+    let has_leader = census.leader().is_some();
+    let mut problems = Vec::from_iter((!has_leader).then(|| "no member leads".to_owned()));
+    for Row { id, status, .. } in census.rows() {
+        match status {
+            Err(why) => problems.push(format!("node {id} does not answer: {why}")),
+            Ok(Status { halted: Some(reason), .. }) => problems.push(reason.clone()),
+            Ok(status) => {
+                if status.leader.is_none() && has_leader {
+                    problems.push(format!("node {id} does not hear the leader"));
+                }
+                // Newer members compare their states, and report a difference as a problem.
+                let others = status.members.iter().filter(|_| status.start.is_none());
+                for (other, at) in others.filter_map(|other| Some((other.id, other.differs_at?))) {
+                    problems.push(format!("the state of node {id} differs from that of node {other} at entry {at}"));
+                }
+            }
+        }
+    }
+    problems.extend(reported(census));
+    problems
+}
+
+/// The members' own problems. Several members may report the same one.
+fn reported(census: &Census) -> Vec<String> {
+    let mut reporters = BTreeMap::<_, BTreeSet<_>>::new();
+    for (_, status) in census.ours() {
+        for problem in &status.problems {
+            reporters.entry((problem.kind, &problem.text)).or_default().insert(status.id);
+        }
+    }
+    let lines =
+        reporters.into_iter().map(|((_, text), nodes)| match &Vec::from_iter(nodes.iter().map(ToString::to_string))[..] {
+            [one] => format!("node {one} reports: {text}"),
+            several => format!("nodes {} report: {text}", several.join(", ")),
+        });
+    lines.collect()
+}
+
+fn place((at, status): &(String, Status)) -> String {
+    format!("{} (applied up to entry {})", own_address(status).unwrap_or(at), status.applied_index)
+}
+
+fn other_clusters(census: &Census) -> Vec<String> {
+    let mut clusters = Vec::<Vec<&(String, Status)>>::new();
+    for heard in &census.heard {
+        match clusters.iter_mut().find(|nodes| is_one_cluster(&nodes[0].1, &heard.1)) {
+            Some(nodes) => nodes.push(heard),
+            None => clusters.push(vec![heard]),
+        }
+    }
+    let side = |nodes: &[&(String, Status)]| {
+        format!("cluster {} at {}", nodes[0].1.cluster, Vec::from_iter(nodes.iter().copied().map(place)).join(", "))
+    };
+    let lines = clusters.iter().skip(1).map(|other| {
+        let twice = if other[0].1.cluster == clusters[0][0].1.cluster { " that were founded under one id" } else { "" };
+        let (ours, other) = (side(&clusters[0]), side(other));
+        format!("split: found two clusters{twice}, expected one: {ours}, and {other}; if these addresses are right, {KEEP_BOTH}")
+    });
+    lines.collect()
+}
+
+fn copies(census: &Census) -> Vec<String> {
+    let mut places = BTreeMap::<_, Vec<_>>::new();
+    census.ours().for_each(|heard| places.entry(heard.1.id).or_default().push(place(heard)));
+    let copied = places.into_iter().filter(|(_, places)| places.len() > 1);
+    copied
+        .map(|(id, at)| format!("split: found copies of node {id} at {}, expected one; {KEEP_BOTH}", at.join(" and ")))
+        .collect()
+}
+
+/// The addresses that lead to no member.
+fn of_addresses(census: &Census) -> Vec<String> {
+    let rows = census.rows();
+    let is_said =
+        |at: &str, why: &str| rows.iter().any(|row| row.status.as_ref().is_err_and(|said| row.address == at || said == why));
+    let silent = census.silent.iter().filter(|(at, why)| !is_said(at, why));
+    let outside = census.ours().filter(|(_, status)| rows.iter().all(|row| row.id != status.id)).map(|(at, status)| {
+        let why = if status.is_removed { "it was removed" } else { "it has not joined yet, or was removed" };
+        format!("node {} at {at} is no member: {}", status.id, status.halted.as_deref().unwrap_or(why))
+    });
+    silent.map(|(at, why)| format!("no member answers at {at}: {why}")).chain(outside).collect()
+}
+
+/// A halted member counts as present, because its halt names a remedy that loses nothing.
+fn lost_quorum(census: &Census) -> Option<String> {
+    let view = census.view().filter(|_| census.ours().all(|(_, status)| status.leader.is_none()))?;
+    let mut voters = census.rows();
+    voters.retain(|row| view.member(row.id).is_some_and(|member| member.kind != Kind::Learner));
+    let (present, all) = (voters.iter().filter(|row| row.status.is_ok()).count(), voters.len());
+    (all > 0 && present <= all / 2).then(|| {
+        format!(
+            "no quorum: found {present} of {all} voters, expected {}; start the others with their folders. If those are lost for \
+             ever, the last resort is `squallctl wal revive` on a survivor's folder, which may lose the latest writes",
+            all / 2 + 1
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_raft::{Applying, ClusterId, Failure, LogIndex, Machine, NodeId, Raft};
+
+    use super::*;
+
+    #[derive(Default, serde::Serialize, serde::Deserialize)]
+    struct Nothing;
+
+    impl Machine for Nothing {
+        type Command = ();
+        type Answer = ();
+        fn apply(&mut self, (): (), _: &Applying) {}
+    }
+
+    /// The status of a node that leads alone, as a release without origins tells it.
+    async fn alone(id: u64, address: &str) -> Status {
+        let (_, members) = Raft::<Nothing>::cluster_in_memory(1).await.unwrap();
+        members[0].apply(()).await.unwrap();
+        let mut status = members[0].status();
+        (status.cluster, status.id, status.origin, status.start) = (ClusterId(7), NodeId(id), None, None);
+        (status.members[0].id, status.members[0].address) = (NodeId(id), Some(address.to_owned()));
+        status
+    }
+
+    fn said(statuses: [&Status; 2]) -> String {
+        let mut census = Census::default();
+        for (at, status) in ["a:1", "b:1"].into_iter().zip(statuses) {
+            census.note(at, vec![(at.to_owned(), Ok(status.clone()))]);
+        }
+        all(&census).join("\n")
+    }
+
+    #[tokio::test]
+    async fn splits_under_one_id_are_named_and_two_ways_to_one_node_are_none() {
+        let mut one = alone(1, "a:1").await;
+        assert_eq!(said([&one, &one]), "");
+        assert!(said([&one, &alone(1, "b:1").await]).contains("copies of node 1 at a:1"));
+        assert!(said([&one, &alone(2, "b:1").await]).contains("founded under one id"));
+        let mut other = one.clone();
+        (one.start, other.start) = (Some(1), Some(2));
+        assert!(said([&one, &other]).contains("copies of node 1"));
+        (one.origin, other.origin) = (Some(1), Some(2));
+        assert!(said([&one, &other]).contains("founded under one id"));
+    }
+
+    #[tokio::test]
+    async fn differing_answers_count_only_for_members_that_compare_no_states() {
+        let mut one = alone(1, "a:1").await;
+        one.members[0].differs_at = Some(LogIndex(5));
+        assert!(said([&one, &one]).ends_with("at entry 5"));
+        one.start = Some(1);
+        assert_eq!(said([&one, &one]), "");
+    }
+
+    #[tokio::test]
+    async fn a_silent_address_of_a_name_counts_unless_its_ip_version_is_unused() {
+        let (mut census, refused) = (Census::default(), |at: &str| (at.to_owned(), Err(Failure::Address("refused".to_owned()))));
+        census
+            .note("a:1", vec![refused("[::1]:1"), ("127.0.0.1:1".to_owned(), Ok(alone(1, "a:1").await)), refused("127.0.0.2:1")]);
+        assert_eq!(all(&census), ["no member answers at 127.0.0.2:1: refused"]);
+    }
+}
