@@ -136,6 +136,7 @@ fn serde_itself_loses_these() {
     values! { struct Skipped { #[serde(skip)] value: u8 } }
     assert_eq!(restored(&Skipped { value: 1 }).1.value, 0);
     assert_eq!(restored(&Either::<u64, u8>::Right(1)).1, Either::Left(1));
+    assert_eq!(restored(&Either::<String, _>::Right(HOME)).1, Either::Left(HOME.to_string()));
     assert_eq!(restored(&Flat { id: 1, rest: None::<Field<Option<u8>>> }).1.rest, Some(Field { value: None }));
     assert_eq!(restored(&Flat { id: 1, rest: Some(Field { value: 1_u128 }) }).1.rest, None);
     assert_eq!(restored(&SocketAddrV6::new(Ipv6Addr::LOCALHOST, 1, 2, 0)).1.flowinfo(), 0);
