@@ -18,6 +18,7 @@ use tokio::sync::oneshot::error::TryRecvError;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use super::backoff::Backoff;
+use super::bond::Bond;
 use super::codec::{self, Incoming, Receiver};
 use super::dialling::{self, Handshake, Trouble};
 use super::env::{Env, Task as _};
@@ -30,6 +31,9 @@ use crate::types::{BootNumber, ClusterId, NodeId};
 
 /// Additional time for each KiB of a write: a rate of one megabyte per second.
 const WRITE_NS_PER_KIB: u64 = 1_000_000;
+
+/// The connections that are made through a load balancer to reach one member: at first, and while that member is missing.
+const BALANCER_TRIES: (usize, usize) = (48, 6);
 
 /// The connection broke, or there was none. It is unknown whether the request had an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
@@ -126,12 +130,17 @@ impl<E: Env> Drop for Client<E> {
 impl<E: Env> Client<E> {
     /// Begins to connect. Requests that are made meanwhile wait for the connection.
     #[must_use]
-    pub fn new(env: E, mut options: Options) -> Self {
+    pub fn new(env: E, options: Options) -> Self {
+        Self::bound(env, options, Arc::default())
+    }
+
+    /// Like [`Self::new`], for one of several connections to a cluster.
+    pub(super) fn bound(env: E, mut options: Options, bond: Arc<Bond>) -> Self {
         options.requests_max = options.requests_max.clamp(1, Semaphore::MAX_PERMITS);
         let (requests, questions) = mpsc::channel(options.requests_max);
         let places = Semaphore::new(options.requests_max);
         let trouble = Arc::default();
-        let connector = Connector { env: env.clone(), options, questions, trouble: Arc::clone(&trouble) };
+        let connector = Connector { env: env.clone(), options, bond, questions, trouble: Arc::clone(&trouble) };
         let task = Mutex::new(env.spawn(connector.stay_connected()));
         Self { env, requests, places, trouble, task }
     }
@@ -203,6 +212,7 @@ impl<E: Env> Client<E> {
 struct Connector<E: Env> {
     env: E,
     options: Options,
+    bond: Arc<Bond>,
     questions: mpsc::Receiver<Question>,
     trouble: Arc<Mutex<Option<Trouble>>>,
 }
@@ -262,10 +272,48 @@ impl<E: Env> Connector<E> {
         }
     }
 
+    /// Connects to the member at its own address, or else through an entrance.
     async fn connect(&self) -> Result<(E::Stream, Receiver), Trouble> {
-        let Options { cluster, node, codec, .. } = self.options;
-        let greet = move |stream| shake_hands(stream, cluster, node, codec);
-        dialling::reach(&self.env, &self.options.address, self.options.patience_ns, greet).await
+        let mut direct = std::pin::pin!(self.reach(&self.options.address));
+        let Some(entrances) = &self.bond.entrances else { return direct.await };
+        let mut entered = std::pin::pin!(self.enter(entrances));
+        let later = async {
+            self.env.sleep_until(self.env.now().plus_ns(dialling::HEAD_START_MAX_NS)).await;
+            entered.as_mut().await
+        };
+        let first = tokio::select! {
+            biased;
+            direct = &mut direct => direct.map_err(Some),
+            entered = later => entered.ok_or(None),
+        };
+        match first {
+            Ok(connection) => Ok(connection),
+            Err(Some(trouble)) => entered.await.ok_or(trouble),
+            Err(None) => direct.await,
+        }
+    }
+
+    /// Dials each entrance again and again, as long as other members answer there.
+    async fn enter(&self, entrances: &tokio::sync::Mutex<Vec<String>>) -> Option<(E::Stream, Receiver)> {
+        let tries = if lock(&self.trouble).is_none() { BALANCER_TRIES.0 } else { BALANCER_TRIES.1 };
+        let entrances = entrances.lock().await;
+        let until = self.env.now().plus_ns(self.options.patience_ns);
+        for entrance in entrances.iter() {
+            for _ in 0..tries {
+                match self.reach(entrance).await {
+                    Ok(connection) => return Some(connection),
+                    Err(Trouble::Stranger { .. } | Trouble::HungUp { .. }) if self.env.now() < until => {}
+                    Err(_) => break,
+                }
+            }
+        }
+        None
+    }
+
+    async fn reach(&self, name: &str) -> Result<(E::Stream, Receiver), Trouble> {
+        let (Options { cluster, node, codec, .. }, bond) = (&self.options, &*self.bond);
+        let greet = move |stream| shake_hands_within(bond, stream, *cluster, *node, *codec);
+        dialling::reach(&self.env, name, self.options.patience_ns, greet).await
     }
 
     /// Sends requests until the connection is over.
@@ -374,7 +422,15 @@ impl ServerSigns {
 }
 
 /// Sends a client's handshake, and checks which member answers.
-pub(super) async fn shake_hands<T>(
+pub(super) async fn shake_hands<T>(stream: T, cluster: ClusterId, node: NodeId, limits: codec::Limits) -> Handshake<(T, Receiver)>
+where
+    T: AsyncRead + AsyncWrite + Unpin,
+{
+    shake_hands_within(&Bond::default(), stream, cluster, node, limits).await
+}
+
+async fn shake_hands_within<T>(
+    bond: &Bond,
     mut stream: T,
     cluster: ClusterId,
     node: NodeId,
@@ -395,11 +451,16 @@ where
     let mut receiver = Receiver::new(limits);
     let found = loop {
         match receiver.next() {
-            Ok(Some(Incoming::Hello(Hello { cluster: theirs, from: Some(peer), .. }))) => {
-                if theirs == cluster && peer.node == node {
+            Ok(Some(Incoming::Hello(Hello { cluster: theirs, from: Some(peer), boot, .. }))) => {
+                let told = &receiver.abilities().told;
+                if theirs != cluster || peer.node != node {
+                    break format!("member {} of cluster {}", peer.node, theirs.0);
+                } else if told.is_starting {
+                    return Handshake::End;
+                } else if bond.admits(node, boot, told) {
                     return Handshake::Right((stream, receiver));
                 }
-                break format!("member {} of cluster {}", peer.node, theirs.0);
+                break "a node that runs on a copy of the folder".to_owned();
             }
             Ok(None) => {}
             Ok(Some(_)) | Err(_) => break "somebody who does not greet as a member does".to_owned(),

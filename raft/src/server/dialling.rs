@@ -19,7 +19,7 @@ use super::network::Denial;
 use crate::types::LocalTime;
 
 /// The longest time before the next address is tried.
-const HEAD_START_MAX_NS: u64 = 250_000_000;
+pub(super) const HEAD_START_MAX_NS: u64 = 250_000_000;
 
 /// The reason why a member cannot be reached.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
@@ -120,10 +120,33 @@ where
     E: Env,
     G: Future<Output = Handshake<T>> + Send,
 {
-    let unknown = |error: io::Error| Trouble::Name { name: name.to_owned(), error: error.to_string() };
-    let addresses = in_time(env, span_ns, env.addresses(name)).await.and_then(|found| found).map_err(unknown)?;
+    reach_among(env, look_up(env, name, span_ns).await?, span_ns, shake_hands).await
+}
+
+/// The addresses of a name. There is at least one.
+pub(super) async fn look_up<E: Env>(env: &E, name: &str, span_ns: u64) -> Result<Vec<String>, Trouble> {
+    let error = match in_time(env, span_ns, env.addresses(name)).await.and_then(|found| found) {
+        Ok(addresses) if addresses.is_empty() => "the name has no address".to_owned(),
+        Ok(addresses) => return Ok(addresses),
+        Err(error) => error.to_string(),
+    };
+    Err(Trouble::Name { name: name.to_owned(), error })
+}
+
+/// Like [`reach`], for addresses that were looked up.
+pub(super) async fn reach_among<E, T, G>(
+    env: &E,
+    addresses: Vec<String>,
+    span_ns: u64,
+    shake_hands: impl Fn(E::Stream) -> G,
+) -> Result<T, Trouble>
+where
+    E: Env,
+    G: Future<Output = Handshake<T>> + Send,
+{
     let mut race = Race::new(env, addresses, span_ns);
-    let mut trouble = unknown(io::Error::new(io::ErrorKind::NotFound, "the name has no address"));
+    // The trouble of any address replaces this one.
+    let mut trouble = Trouble::Name { name: String::new(), error: String::new() };
     while let Some((address, connected)) = race.next().await {
         let found = match connected {
             Ok(stream) => match in_time(env, span_ns, shake_hands(stream)).await {
@@ -224,7 +247,22 @@ async fn first<S>(attempts: &mut Vec<Dial<'_, S>>) -> (String, io::Result<S>) {
     .await
 }
 
-async fn in_time<E: Env, T>(env: &E, span_ns: u64, future: impl Future<Output = T>) -> io::Result<T> {
+/// Runs futures at the same time, and returns their results in their order.
+pub(super) async fn all<F: Future>(futures: Vec<F>) -> Vec<F::Output> {
+    let mut all = Vec::from_iter(futures.into_iter().map(|future| (Box::pin(future), None)));
+    poll_fn(|context| {
+        for (future, result) in all.iter_mut().filter(|(_, result)| result.is_none()) {
+            if let Poll::Ready(ended) = future.as_mut().poll(context) {
+                *result = Some(ended);
+            }
+        }
+        if all.iter().all(|(_, result)| result.is_some()) { Poll::Ready(()) } else { Poll::Pending }
+    })
+    .await;
+    all.into_iter().filter_map(|(_, result)| result).collect()
+}
+
+pub(super) async fn in_time<E: Env, T>(env: &E, span_ns: u64, future: impl Future<Output = T>) -> io::Result<T> {
     let deadline = env.now().plus_ns(span_ns);
     tokio::select! {
         biased;

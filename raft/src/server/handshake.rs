@@ -11,12 +11,13 @@ use std::io::{self, ErrorKind};
 use bytes::BytesMut;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
+use super::bond;
 use super::codec::{self, Incoming, Receiver};
 use super::env::Env;
 use super::network::{Denial, Flaw, Role};
 use super::shared_node::SharedNode;
 use super::stats::add;
-use super::wire::Hello;
+use super::wire::{Abilities, Hello, Introduction};
 use crate::applier::StateMachine;
 use crate::types::NodeId;
 
@@ -47,7 +48,8 @@ where
     let mut receiver = Receiver::new(shared.limits.codec);
     let hello = hear(&mut stream, &mut receiver, shared).await?;
     let meant = hello.cluster == ours.cluster && hello.from.is_some_and(|peer| peer.node == ours.to);
-    if !meant || ours.from.map(|me| me.node) != Some(hello.to) {
+    let is_apart = bond::differ(shared.profile.origin, receiver.abilities().told.origin);
+    if !meant || is_apart || ours.from.map(|me| me.node) != Some(hello.to) {
         add(&shared.counters.strangers_refused, 1);
         return Err(ErrorKind::InvalidInput.into());
     }
@@ -77,19 +79,16 @@ where
     E: Env,
 {
     let mut bytes = BytesMut::new();
-    match to {
-        None => codec::encode_welcome(&Hello { to: CLIENT, ..*ours }, &mut bytes),
+    let (profile, address) = (&shared.profile, shared.profile.address.clone());
+    let told = Introduction { start: profile.start, origin: profile.origin, list: profile.list, ..Introduction::default() };
+    let abilities = match to {
+        None => Abilities { answers_pings: true, told: Introduction { address, ..told }, ..Abilities::default() },
         Some(to) => {
             let are_members = shared.look(|node| [shared.me, to].into_iter().all(|id| node.members().contains(id)));
-            codec::encode_hello_knowing(
-                shared.limits.kinds,
-                are_members,
-                shared.profile.address.as_deref(),
-                &Hello { to, ..*ours },
-                &mut bytes,
-            );
+            Abilities { kinds: shared.limits.kinds, are_members, address, told, ..Abilities::default() }
         }
-    }
+    };
+    codec::encode_hello_with(abilities, &Hello { to: to.unwrap_or(CLIENT), ..*ours }, &mut bytes);
     add(&shared.counters.frames_sent, 1);
     add(&shared.counters.bytes_sent, bytes.len() as u64);
     stream.write_all(&bytes).await?;

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::{Notify, Semaphore};
 
+use super::bond;
 use super::client_connection;
 use super::env::{Env, Listener as _};
 use super::handshake::{self, Identified};
@@ -19,7 +20,7 @@ use super::report::Span;
 use super::roster::Roster;
 use super::shared_node::SharedNode;
 use super::stats::add;
-use super::tasks::Tasks;
+use super::tasks::{Tasks, lock};
 use super::wire::Hello;
 use crate::applier::StateMachine;
 use crate::types::LocalTime;
@@ -112,8 +113,15 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
         let mut identified = handshake::accepted(stream, shared).await?;
         let Hello { cluster, from, to, .. } = identified.hello;
         let is_meant = cluster == ours.cluster && to == shared.me;
+        let told = identified.receiver.abilities().told.clone();
         let Some(peer) = from else {
-            add(&shared.counters.strangers_refused, u64::from(!is_meant));
+            let is_meant = is_meant || told.takes_any;
+            add(&shared.counters.strangers_refused, u64::from(!is_meant && told.start.is_none()));
+            // A question with this member's address is its own, possibly of an earlier start.
+            let is_copy = (cluster, told.member) == (ours.cluster, Some(shared.me.0)) && told.address != shared.profile.address;
+            if is_copy && shared.env.role(&identified.stream) == Role::Member {
+                *lock(&shared.profile.copy) = told.address.map(|address| (address, told.origin));
+            }
             // A client that meant another member is told which member this is, so that its settings can be corrected.
             handshake::say(&mut identified.stream, None, ours, shared).await?;
             return Ok(is_meant.then_some(identified));
@@ -130,6 +138,11 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
                 "it asks for node {to} of cluster {}, expected node {} of cluster {}",
                 cluster.0, shared.me, ours.cluster.0
             );
+            return Err(io::Error::new(ErrorKind::InvalidInput, cause));
+        }
+        if bond::differ(shared.profile.origin, told.origin) {
+            refuse();
+            let cause = format!("node {} has joined a copy of this cluster, expected a member of this one", peer.node);
             return Err(io::Error::new(ErrorKind::InvalidInput, cause));
         }
         if !self.roster.admit(peer.node, identified.receiver.abilities().are_members) {

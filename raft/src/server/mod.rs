@@ -96,7 +96,11 @@ pub mod native;
 
 pub mod network;
 
+mod bond;
+
 mod probe;
+
+mod responder;
 
 pub mod handle;
 

@@ -1,34 +1,33 @@
-//! Finds out who listens at an address, and answers that question for a node whose server does not run yet.
+//! Finds out who listens at an address, or at all addresses of a list.
 //!
 //! A server tells its cluster and id even to a client that has guessed wrong, so the question is a client's handshake. A node
 //! that belongs to no cluster answers with boot number 0, which no server has.
 //!
-//! Not here: what a starting node concludes from the answers (`handle/finding.rs`).
+//! Not here: the answer of a starting node ([`super::responder`]), and what it concludes (`handle/census.rs`).
 
-use std::collections::VecDeque;
+use core::net::SocketAddr;
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::sync::Semaphore;
 
+use super::bond::{self, Bond};
 use super::client::{Client, Options};
-use super::codec::{self, Incoming, KINDS_AT_FIRST, Receiver};
-use super::dialling::{self, Handshake, Trouble};
-use super::env::{Env, Listener as _};
-use super::network::{Denial, Role};
-use super::tasks::{Tasks, lock};
-use super::wire::Hello;
+use super::codec::{self, Incoming, Receiver};
+use super::dialling::{self, Handshake, Trouble, all};
+use super::env::Env;
+use super::network::Denial;
+use super::wire::{Abilities, Hello, Introduction};
 use crate::node::request::{Reply, Request};
 use crate::status::Status;
-use crate::types::{BootNumber, ClusterId, NodeId, Peer};
+use crate::types::{BootNumber, ClusterId, NodeId};
 
 /// Time limit for each step of a question, and for an answer.
-const PATIENCE_NS: u64 = 1_000_000_000;
+pub(super) const PATIENCE_NS: u64 = 1_000_000_000;
 
-/// The most questions that are answered at once.
-const QUESTIONS_MAX: usize = 64;
+/// The usual number of further questions to an address that may be a load balancer.
+pub(super) const SAMPLES: usize = 6;
 
 /// The node at an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,32 +45,168 @@ pub(super) struct Invitation {
     pub address: Option<String>,
 }
 
+/// The whole answer of a node.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Card {
+    /// `None` if it waits for a cluster.
+    pub cluster: Option<ClusterId>,
+    pub node: NodeId,
+    pub boot: BootNumber,
+    pub told: Introduction,
+    /// `None` if it was not asked for, or the node's server does not run.
+    pub status: Option<Result<Status, String>>,
+}
+
+/// The question of a [`survey`].
+#[derive(Clone, Debug, Default)]
+pub(super) struct Question {
+    pub cluster: ClusterId,
+    /// With `takes_any`, members are asked for their status, too.
+    pub told: Introduction,
+    /// The number of further questions to an address that may be a load balancer.
+    pub samples: usize,
+}
+
+/// One node, or the lack of one, at one address of a name.
+#[derive(Clone, Debug)]
+pub(super) struct Sighting {
+    pub name: String,
+    pub address: String,
+    pub card: Result<Card, Trouble>,
+}
+
+impl Card {
+    /// The address that the node tells as its own.
+    pub fn address(&self) -> Option<&str> {
+        self.told.address.as_deref().or_else(|| bond::address_of(self.status.as_ref()?.as_ref().ok()?))
+    }
+
+    /// Equal for the answers of one process.
+    pub const fn process(&self) -> (NodeId, Option<u64>) {
+        (self.node, self.told.start)
+    }
+}
+
+impl Question {
+    pub fn for_status() -> Self {
+        Self { cluster: ClusterId(0), told: Introduction { takes_any: true, ..Introduction::default() }, samples: SAMPLES }
+    }
+}
+
+impl Sighting {
+    /// The status of the member, or the reason why there is none.
+    pub fn status(&self) -> Result<&Status, String> {
+        match self.card.as_ref().map_err(ToString::to_string)? {
+            Card { status: Some(status), .. } => status.as_ref().map_err(Clone::clone),
+            Card { cluster: None, .. } => {
+                Err(format!("{}: found a node that waits for a cluster, expected a member", self.address))
+            }
+            Card { node, .. } => Err(format!("{}: found no status: node {node} is starting", self.address)),
+        }
+    }
+
+    /// Returns whether a node has answered at an address that it does not tell as its own.
+    pub fn is_detour(&self) -> bool {
+        self.card.as_ref().is_ok_and(|card| card.address().is_none_or(|own| own != self.name && own != self.address))
+    }
+}
+
 /// Asks who listens at an address. A node that waits for a cluster takes note of the invitation.
 pub(super) async fn probe<E: Env>(env: &E, address: &str, invitation: Option<&Invitation>) -> Result<Found, Trouble> {
     let cluster = invitation.map_or(ClusterId(0), |invitation| invitation.cluster);
-    let hello = Hello { cluster, from: None, to: NodeId(0), boot: BootNumber(0) };
-    let mut bytes = BytesMut::new();
-    codec::encode_hello_knowing(KINDS_AT_FIRST, false, invitation.and_then(|at| at.address.as_deref()), &hello, &mut bytes);
-    let bytes = &bytes;
-    let ask = |mut stream: E::Stream| async move {
-        if let Err(error) = say(&mut stream, bytes).await {
-            return Handshake::failed(&error);
-        }
-        match hear(&mut stream).await {
-            Handshake::Right((Hello { cluster, from: Some(peer), boot, .. }, _)) => {
-                Handshake::Right(Found { cluster: (boot != BootNumber(0)).then_some(cluster), node: peer.node })
-            }
-            Handshake::End => Handshake::End,
-            Handshake::Denied(cause) => Handshake::Denied(cause),
-            _ => Handshake::Wrong("found another program, expected a Squall node".to_owned()),
-        }
+    let ours = Abilities { address: invitation.and_then(|at| at.address.clone()), ..Abilities::default() };
+    let (card, ..) = dialling::reach(env, address, PATIENCE_NS, |stream| ask(stream, cluster, ours.clone())).await?;
+    Ok(Found { cluster: card.cluster, node: card.node })
+}
+
+/// Asks every address of every name at the same time. Each name has at least one sighting, in the order of the names.
+pub(super) async fn survey<E: Env>(env: &E, names: &[String], question: &Question) -> Vec<Sighting> {
+    let asked = Vec::from_iter(names.iter().map(|name| survey_name(env, name, question)));
+    all(asked).await.concat()
+}
+
+async fn survey_name<E: Env>(env: &E, name: &str, question: &Question) -> Vec<Sighting> {
+    let addresses = match dialling::look_up(env, name, PATIENCE_NS).await {
+        Ok(addresses) => addresses,
+        Err(trouble) => return vec![Sighting { name: name.to_owned(), address: name.to_owned(), card: Err(trouble) }],
     };
-    dialling::reach(env, address, PATIENCE_NS, ask).await
+    let asked = Vec::from_iter(addresses.iter().map(|address| sample(env, name, address, question)));
+    let mut seen = all(asked).await.concat();
+    // A name such as `localhost` has addresses of both IP versions, and its node may listen at one only.
+    let version = |seen: &Sighting| seen.address.parse().ok().map(|at: SocketAddr| at.is_ipv4());
+    let in_use = Vec::from_iter(seen.iter().filter(|seen| seen.card.is_ok()).map(version));
+    seen.retain(|seen| in_use.is_empty() || in_use.contains(&version(seen)));
+    seen
+}
+
+/// The different nodes that answer at one address, or the trouble there.
+async fn sample<E: Env>(env: &E, name: &str, address: &str, question: &Question) -> Vec<Sighting> {
+    let sighting = |card| Sighting { name: name.to_owned(), address: address.to_owned(), card };
+    let first = sighting(visit(env, address, question).await);
+    // A balancer hangs up if it has chosen a node that is down.
+    if !first.is_detour() && !matches!(first.card, Err(Trouble::HungUp { .. })) {
+        return vec![first];
+    }
+    let asked = Vec::from_iter((0..question.samples).map(|_| visit(env, address, question)));
+    let mut cards = Vec::from_iter(all(asked).await.into_iter().flatten().chain(first.card.clone()));
+    cards.sort_by_key(|card| (card.process(), !matches!(card.status, Some(Ok(_)))));
+    cards.dedup_by_key(|card| card.process());
+    if cards.is_empty() { vec![first] } else { cards.into_iter().map(Ok).map(sighting).collect() }
+}
+
+/// Asks one address over one connection, because a balancer would pass a second one to another node.
+async fn visit<E: Env>(env: &E, address: &str, question: &Question) -> Result<Card, Trouble> {
+    let ask = |stream| ask(stream, question.cluster, Abilities { told: question.told.clone(), ..Abilities::default() });
+    let (mut card, stream, receiver) = dialling::reach_among(env, vec![address.to_owned()], PATIENCE_NS, ask).await?;
+    if let Some(cluster) = card.cluster.filter(|_| question.told.takes_any && !card.told.is_starting) {
+        card.status = Some(match dialling::in_time(env, 2 * PATIENCE_NS, status_over(stream, receiver)).await {
+            Ok(Some(status)) => Ok(status),
+            // A member of 37f09a7 serves only a client that has named it.
+            Ok(None) => status_at(env, cluster, card.node, address).await,
+            Err(error) => Err(format!("{address}: {error}")),
+        });
+    }
+    Ok(card)
+}
+
+async fn ask<T: AsyncRead + AsyncWrite + Unpin>(
+    mut stream: T,
+    cluster: ClusterId,
+    ours: Abilities,
+) -> Handshake<(Card, T, Receiver)> {
+    if let Err(error) = say(&mut stream, &Hello { cluster, from: None, to: NodeId(0), boot: BootNumber(0) }, ours).await {
+        return Handshake::failed(&error);
+    }
+    match hear(&mut stream).await {
+        Handshake::Right((Hello { cluster, from: Some(peer), boot, .. }, receiver)) => {
+            let (cluster, told) = ((boot != BootNumber(0)).then_some(cluster), receiver.abilities().told.clone());
+            Handshake::Right((Card { cluster, node: peer.node, boot, told, status: None }, stream, receiver))
+        }
+        Handshake::End => Handshake::End,
+        Handshake::Denied(cause) => Handshake::Denied(cause),
+        _ => Handshake::Wrong("found another program, expected a Squall node".to_owned()),
+    }
+}
+
+async fn status_over(mut stream: impl AsyncRead + AsyncWrite + Unpin, mut receiver: Receiver) -> Option<Status> {
+    let mut bytes = BytesMut::new();
+    codec::encode_request(1, &Request::Status, &codec::Limits::default(), &mut bytes).ok()?;
+    stream.write_all(&bytes).await.ok()?;
+    stream.flush().await.ok()?;
+    loop {
+        match receiver.next().ok()? {
+            Some(Incoming::Reply { reply: Reply::Status(status), .. }) => return Some(*status),
+            Some(Incoming::Ping) => {}
+            Some(_) => return None,
+            None => _ = stream.read_buf(receiver.buffer()).await.ok().filter(|read| *read > 0)?,
+        }
+    }
 }
 
 /// Asks a member for its status over a connection of its own. A member of an older release hangs up at this request.
 pub(super) async fn status_at<E: Env>(env: &E, cluster: ClusterId, node: NodeId, address: &str) -> Result<Status, String> {
-    let client = Client::new(env.clone(), Options::new(cluster, node, address));
+    let bond = Arc::new(Bond::through(vec![address.to_owned()]));
+    let client = Client::bound(env.clone(), Options::new(cluster, node, address), bond);
     match client.ask(Request::Status, 2 * PATIENCE_NS).await {
         Ok(Reply::Status(status)) => Ok(*status),
         Ok(Reply::Refused(refused)) => Err(format!("{address}: {refused}")),
@@ -84,28 +219,49 @@ pub(super) async fn status_at<E: Env>(env: &E, cluster: ClusterId, node: NodeId,
 
 /// The status of the member at an address, which must belong to this cluster if one is named.
 pub(super) async fn member_at<E: Env>(env: &E, address: &str, expected: Option<ClusterId>) -> Result<Status, String> {
-    match probe(env, address, None).await.map_err(|trouble| trouble.to_string())? {
-        Found { cluster: Some(cluster), node } if expected.is_none_or(|expected| expected == cluster) => {
-            status_at(env, cluster, node, address).await
-        }
-        Found { cluster: Some(cluster), .. } => {
-            Err(format!("{address}: found a member of cluster {cluster}, expected another one"))
-        }
-        Found { cluster: None, .. } => Err(format!("{address}: found a node that waits for a cluster, expected a member")),
-    }
+    let seen = survey_name(env, address, &Question { samples: 0, ..Question::for_status() }).await;
+    let mut ours = answers(&seen);
+    ours.retain(|(_, status)| expected.is_none_or(|expected| expected == status.cluster));
+    best(&ours).map(|(_, status)| status.clone()).ok_or_else(|| {
+        let other = |status: &Status| format!("{address}: found a member of cluster {}, expected another one", status.cluster);
+        Vec::from_iter(seen.iter().map(|seen| seen.status().map_or_else(|why| why, other))).join("; ")
+    })
 }
 
-async fn say(stream: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
-    stream.write_all(bytes).await?;
+/// The status at every address of every name. A name with one address stands for that address.
+pub(super) async fn statuses<E: Env>(env: &E, names: &[String]) -> Vec<(String, Result<Status, String>)> {
+    let seen = survey(env, names, &Question::for_status()).await;
+    let has_several = |one: &Sighting| seen.iter().any(|other| other.name == one.name && other.address != one.address);
+    seen.iter().map(|one| (if has_several(one) { &one.address } else { &one.name }.clone(), one.status().cloned())).collect()
+}
+
+/// The statuses among these sightings, each with the name that was asked.
+pub(super) fn answers(seen: &[Sighting]) -> Vec<(&str, &Status)> {
+    seen.iter().filter_map(|seen| Some((seen.name.as_str(), seen.status().ok()?))).collect()
+}
+
+/// The first of the answers that know most about the members.
+pub(super) fn best<'a>(answers: &[(&'a str, &'a Status)]) -> Option<(&'a str, &'a Status)> {
+    answers
+        .iter()
+        .rev()
+        .copied()
+        .max_by_key(|(_, status)| (bond::is_working(status), status.leader.is_some(), status.commit_index))
+}
+
+pub(super) async fn say(stream: &mut (impl AsyncWrite + Unpin), hello: &Hello, ours: Abilities) -> io::Result<()> {
+    let mut bytes = BytesMut::new();
+    codec::encode_hello_with(ours, hello, &mut bytes);
+    stream.write_all(&bytes).await?;
     stream.flush().await
 }
 
-/// Reads a handshake, and the address that it names.
-async fn hear(stream: &mut (impl AsyncRead + Unpin)) -> Handshake<(Hello, Option<String>)> {
+/// Reads a handshake. The receiver holds the abilities of its sender.
+pub(super) async fn hear(stream: &mut (impl AsyncRead + Unpin)) -> Handshake<(Hello, Receiver)> {
     let mut receiver = Receiver::new(codec::Limits::default());
     loop {
         match receiver.next() {
-            Ok(Some(Incoming::Hello(hello))) => return Handshake::Right((hello, receiver.abilities().address.clone())),
+            Ok(Some(Incoming::Hello(hello))) => return Handshake::Right((hello, receiver)),
             Ok(None) if !receiver.is_assembling() => {}
             Ok(_) | Err(_) => return Handshake::Wrong(String::new()),
         }
@@ -117,65 +273,6 @@ async fn hear(stream: &mut (impl AsyncRead + Unpin)) -> Handshake<(Hello, Option
         }
         if let Some(cause) = Denial::in_answer(received) {
             return Handshake::Denied(cause);
-        }
-    }
-}
-
-/// The answer of a node whose server does not run yet, and the last invitation that it has got.
-#[derive(Debug)]
-pub(super) struct Responder {
-    pub answer: Mutex<Found>,
-    pub invitation: Mutex<Option<Invitation>>,
-}
-
-impl Responder {
-    pub fn new(answer: Found) -> Arc<Self> {
-        Arc::new(Self { answer: Mutex::new(answer), invitation: Mutex::default() })
-    }
-
-    /// Answers questions while a future runs, and returns its result.
-    pub async fn during<E: Env, T>(self: &Arc<Self>, env: &E, listener: &mut E::Listener, work: impl Future<Output = T>) -> T {
-        let (tasks, places) = (Tasks::new(env.clone()), Arc::new(Semaphore::new(QUESTIONS_MAX)));
-        let mut work = std::pin::pin!(work);
-        // Kept until this future ends or is dropped, which aborts the answers under way.
-        let mut under_way = VecDeque::new();
-        loop {
-            let next = async { (Arc::clone(&places).acquire_owned().await, listener.accept().await) };
-            let (place, accepted) = tokio::select! {
-                biased;
-                result = &mut work => return result,
-                next = next => next,
-            };
-            let Ok(stream) = accepted else {
-                env.sleep_until(env.now().plus_ns(PATIENCE_NS / 100)).await;
-                continue;
-            };
-            let (this, env) = (Arc::clone(self), env.clone());
-            under_way.push_front(tasks.spawn_owned(async move {
-                super::within(&env, PATIENCE_NS, this.respond(&env, stream)).await;
-                drop(place);
-            }));
-            under_way.truncate(QUESTIONS_MAX);
-        }
-    }
-
-    async fn respond<E: Env>(&self, env: &E, stream: E::Stream) {
-        let Ok(Some(mut stream)) = env.admit(stream).await else { return };
-        let Handshake::Right((hello, address)) = hear(&mut stream).await else { return };
-        if (hello.from.is_some() || address.is_some()) && env.role(&stream) != Role::Client {
-            let known = &mut *lock(&self.invitation);
-            if address.is_some() || known.is_none() {
-                *known = Some(Invitation { cluster: hello.cluster, address });
-            }
-        }
-        // A member would take an answer for the beginning of a connection.
-        if hello.from.is_none() {
-            let Found { cluster, node } = *lock(&self.answer);
-            let (from, boot) = (Some(Peer { node, ..Peer::default() }), BootNumber(cluster.is_some().into()));
-            let mut bytes = BytesMut::new();
-            codec::encode_welcome(&Hello { cluster: cluster.unwrap_or_default(), from, to: NodeId(0), boot }, &mut bytes);
-            // The other side asks again.
-            drop(say(&mut stream, &bytes).await);
         }
     }
 }

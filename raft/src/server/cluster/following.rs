@@ -2,13 +2,15 @@
 //!
 //! Not here: the question to an address (`server/probe.rs`).
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
 use super::member::{Link, Local, Member};
 use super::{ClientState, ClusterClient, Failure, SESSIONS_MAX};
+use crate::server::bond::{self, Bond};
 use crate::server::client::Options;
 use crate::server::env::Env;
-use crate::server::probe::member_at;
+use crate::server::probe::{self, Question, Sighting};
 use crate::server::tasks::lock;
 use crate::status::Status;
 use crate::types::NodeId;
@@ -20,53 +22,61 @@ const LOOK_NS: u64 = 1_000_000_000;
 const LOOKS_WHILE_WELL: u64 = 30;
 
 impl<E: Env> ClusterClient<E> {
-    /// Connects to the cluster of the first address at which a member answers. The client learns the other members from it, and
-    /// follows them when they change or move. It never turns to another cluster.
+    /// Connects to the cluster at these addresses: of members, of a load balancer, or names with several addresses. The client learns
+    /// the members from it, and follows them when they change or move. It never turns to another cluster, even one with the same id.
     ///
     /// # Errors
-    /// [`Failure::Address`] with the trouble at each address, if no member answers. [`Self::new`] connects to members of older
-    /// releases.
+    /// [`Failure::Address`] if members of two clusters answer, or with the trouble at each address if no member does. [`Self::new`]
+    /// connects to members of older releases.
     pub async fn connect(env: E, addresses: impl Addresses) -> Result<Self, Failure> {
-        let (addresses, mut troubles) = (addresses.into_list(), Vec::new());
-        for address in &addresses {
-            let status = match member_at(&env, address, None).await {
-                Ok(status) => status,
-                Err(trouble) => {
-                    troubles.push(trouble);
-                    continue;
-                }
-            };
-            let first = Member::connect(&env, Options::new(status.cluster, status.id, address.as_str()));
-            let client = Self::of_members(env.clone(), vec![first], SESSIONS_MAX);
-            client.shared.follow(&status, Some(address));
-            env.spawn(keep_following(Arc::downgrade(&client.shared), env.clone(), addresses.clone()));
-            return Ok(client);
-        }
-        Err(Failure::Address(if troubles.is_empty() {
-            "found no address, expected that of a member".to_owned()
-        } else {
-            troubles.join("; ")
-        }))
+        let addresses = addresses.into_list();
+        let seen = probe::survey(&env, &addresses, &Question::for_status()).await;
+        let client = Self::of_sightings(&env, &seen).map_err(Failure::Address)?;
+        env.spawn(keep_following(Arc::downgrade(&client.shared), env.clone(), addresses));
+        Ok(client)
     }
 
-    /// Asks each address for its status, whichever cluster answers.
+    /// Asks every address of every name for its status, all at the same time and whichever cluster answers. A load balancer is asked
+    /// several times, and has one result for each member that has answered.
     pub async fn statuses_at(env: E, addresses: impl Addresses) -> Vec<(String, Result<Status, Failure>)> {
-        let mut all = Vec::new();
-        for address in addresses.into_list() {
-            let status = member_at(&env, &address, None).await.map_err(Failure::Address);
-            all.push((address, status));
+        let all = probe::statuses(&env, &addresses.into_list()).await;
+        all.into_iter().map(|(address, status)| (address, status.map_err(Failure::Address))).collect()
+    }
+
+    /// A client of the one cluster that has answered.
+    pub(in crate::server) fn of_sightings(env: &E, seen: &[Sighting]) -> Result<Self, String> {
+        let answers = probe::answers(seen);
+        if let Some(split) = bond::split(&answers) {
+            return Err(format!("{split}; give the addresses of one cluster only"));
         }
-        all
+        let Some((reached, status)) = probe::best(&answers) else {
+            let troubles = Vec::from_iter(seen.iter().filter_map(|seen| seen.status().err()));
+            return Err(if seen.is_empty() {
+                "found no address, expected that of a member".to_owned()
+            } else {
+                troubles.join("; ")
+            });
+        };
+        let mut entrances = Vec::from_iter(seen.iter().filter(|seen| seen.is_detour()).map(|seen| seen.name.clone()));
+        entrances.dedup();
+        let bond = Arc::new(Bond::through(entrances));
+        status.origin.into_iter().for_each(|origin| _ = bond.origin.set(origin));
+        let first =
+            Member::connect(env, Options::new(status.cluster, status.id, bond::address_of(status).unwrap_or(reached)), &bond);
+        let client = Self::of_members(env.clone(), bond, vec![first], SESSIONS_MAX);
+        client.shared.follow(status, Some(reached));
+        Ok(client)
     }
 
     /// A client within a member's process. That member's [status](Self::follow) tells it the others.
     pub(in crate::server) fn within_member(env: E, options: Options, call: Local) -> Self {
         let own = Arc::new(Member { options, link: Link::Local(env.clone(), call) });
-        Self::of_members(env, vec![own], SESSIONS_MAX)
+        Self::of_members(env, Arc::default(), vec![own], SESSIONS_MAX)
     }
 
     /// Takes the members from a status.
     pub(in crate::server) fn follow(&self, status: &Status) {
+        status.origin.into_iter().for_each(|origin| _ = self.shared.bond.origin.set(origin));
         self.shared.follow(status, None);
     }
 
@@ -149,34 +159,42 @@ async fn keep_following<E: Env>(client: Weak<ClientState<E>>, env: E, first: Vec
         if members.iter().all(|member| member.trouble().is_none()) && !look.is_multiple_of(LOOKS_WHILE_WELL) {
             continue;
         }
-        let cluster = members.first().map(|member| member.options.cluster);
-        let (well, troubled): (Vec<_>, Vec<_>) = members.into_iter().partition(|member| member.trouble().is_none());
         // A node that has replaced a member often has its address.
-        let addresses = Vec::from_iter(well.into_iter().chain(troubled).map(|member| member.options.address.clone()));
-        for address in addresses.iter().chain(&first) {
-            let Ok(status) = member_at(&env, address, cluster).await else { continue };
-            client.upgrade().iter().for_each(|client| client.follow(&status, Some(address)));
-            if status.leader.is_some() {
-                break;
-            }
+        let addresses = Vec::from_iter(members.into_iter().map(|member| member.options.address.clone()));
+        let names = Vec::from_iter(BTreeSet::from_iter(addresses.into_iter().chain(first.iter().cloned())));
+        let seen = probe::survey(&env, &names, &Question { samples: 0, ..Question::for_status() }).await;
+        let Some(client) = client.upgrade() else { return };
+        let ours = Vec::from_iter(seen.iter().filter(|seen| client.is_own(seen)).cloned());
+        if let Some((reached, status)) = probe::best(&probe::answers(&ours)) {
+            client.follow(status, Some(reached));
         }
     }
 }
 
 impl<E: Env> ClientState<E> {
+    /// Returns whether a member of this client's cluster has answered.
+    fn is_own(&self, seen: &Sighting) -> bool {
+        let members = lock(&self.members);
+        let (Ok(card), Ok(status), Some(first)) = (&seen.card, seen.status(), members.first()) else { return false };
+        let is_known = |node| members.iter().any(|member| member.options.node == node);
+        bond::is_kin(first.options.cluster, self.bond.origin.get().copied(), is_known, status)
+            && self.bond.admits(card.node, card.boot, &card.told)
+    }
+
     /// The members that are not gone.
     pub(super) fn present(&self) -> Vec<Arc<Member<E>>> {
         lock(&self.members).iter().filter(|member| !member.is_gone()).cloned().collect()
     }
 
-    /// Takes the members from a status. Its sender has answered at `reached`, which may be the end of a tunnel.
+    /// Takes the members from a status. Its sender has answered at `reached`, which may be a load balancer. So that
+    /// address counts only if the sender tells none, as a plain server does.
     pub(super) fn follow(&self, status: &Status, reached: Option<&str>) {
         // A node that catches up goes through the members of the past.
         if status.member(status.id).is_none() && !status.is_removed {
             return;
         }
         for member in &status.members {
-            if let Some(address) = reached.filter(|_| member.id == status.id).or(member.address.as_deref()) {
+            if let Some(address) = member.address.as_deref().or(reached.filter(|_| member.id == status.id)) {
                 self.know(member.id, address);
             }
         }
@@ -193,9 +211,9 @@ impl<E: Env> ClientState<E> {
             Some(known) if matches!(known.link, Link::Local(..)) || known.options.address == address && !known.is_gone() => {
                 return;
             }
-            Some(known) => *known = Member::connect(&self.env, options),
+            Some(known) => *known = Member::connect(&self.env, options, &self.bond),
             None => {
-                members.push(Member::connect(&self.env, options));
+                members.push(Member::connect(&self.env, options, &self.bond));
                 route.add_leader(node, self.env.entropy());
             }
         }

@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use crate::node::request::{Reply, Request};
+use crate::server::bond::Bond;
 use crate::server::client::{Client, Options, Pending, Unanswered};
 use crate::server::dialling::Trouble;
 use crate::server::env::Env;
@@ -30,8 +31,8 @@ pub(super) enum Link<E: Env> {
 }
 
 impl<E: Env> Member<E> {
-    pub fn connect(env: &E, options: Options) -> Arc<Self> {
-        Arc::new(Self { link: Link::Remote(Client::new(env.clone(), options.clone())), options })
+    pub fn connect(env: &E, options: Options, bond: &Arc<Bond>) -> Arc<Self> {
+        Arc::new(Self { link: Link::Remote(Client::bound(env.clone(), options.clone(), Arc::clone(bond))), options })
     }
 
     pub const fn is_gone(&self) -> bool {

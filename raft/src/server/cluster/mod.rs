@@ -84,6 +84,7 @@ use self::route::{Next, Route};
 use self::tip::Tip;
 use self::window::{NoNumber, Number, Window};
 use super::Halted;
+use super::bond::Bond;
 use super::client::Options;
 use super::dialling::Trouble;
 use super::env::Env;
@@ -190,6 +191,7 @@ impl<E: Env> Clone for ClusterClient<E> {
 
 struct ClientState<E: Env> {
     env: E,
+    bond: Arc<Bond>,
     /// In the order of the route. They are only added to. This lock is taken after that of the route.
     members: Mutex<Vec<Arc<Member<E>>>>,
     route: Mutex<Route>,
@@ -222,11 +224,12 @@ impl<E: Env> ClusterClient<E> {
     /// Like [`Self::new`], with options for each connection.
     #[must_use]
     pub fn with_connections(env: E, connections: impl IntoIterator<Item = Options>) -> Self {
-        let members = connections.into_iter().map(|options| Member::connect(&env, options)).collect();
-        Self::of_members(env, members, 1)
+        let bond = Arc::default();
+        let members = connections.into_iter().map(|options| Member::connect(&env, options, &bond)).collect();
+        Self::of_members(env, bond, members, 1)
     }
 
-    fn of_members(env: E, members: Vec<Arc<Member<E>>>, sessions: usize) -> Self {
+    fn of_members(env: E, bond: Arc<Bond>, members: Vec<Arc<Member<E>>>, sessions: usize) -> Self {
         let session = |_| Session {
             window: Mutex::default(),
             ended: Notify::new(),
@@ -236,6 +239,7 @@ impl<E: Env> ClusterClient<E> {
         let route = Route::new(members.iter().map(|member| member.options.node), || env.entropy());
         let shared = ClientState {
             env,
+            bond,
             members: Mutex::new(members),
             route: Mutex::new(route),
             rerouted: Notify::new(),

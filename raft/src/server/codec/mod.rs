@@ -35,7 +35,8 @@ use crate::node::request::{Reply, Request};
 
 use super::frame::{self, FrameError, Kind};
 use super::wire::{
-    ENTRIES_MAX, ENTRY_BYTES, ENVELOPE_BYTES, Hello, HelloMirror, MessageMirror, ReplyMirror, RequestMirror, WireError,
+    Abilities, ENTRIES_MAX, ENTRY_BYTES, ENVELOPE_BYTES, Hello, HelloMirror, Introduction, MessageMirror, ReplyMirror,
+    RequestMirror, WireError,
 };
 
 /// Bytes of a part before its piece: ordinal and kind.
@@ -235,10 +236,14 @@ pub fn encode_hello(hello: &Hello, into: &mut BytesMut) {
     parts::encode_frame(Kind::Hello, &HelloMirror::from(hello), into);
 }
 
-/// Like [`encode_hello`], for a member that knows other kinds of messages. The first release does not tell them.
-pub(super) fn encode_hello_knowing(kinds: u64, are_members: bool, address: Option<&str>, hello: &Hello, into: &mut BytesMut) {
+/// Like [`encode_hello`], with the abilities of the sender. The first release does not tell them.
+pub(super) fn encode_hello_with(abilities: Abilities, hello: &Hello, into: &mut BytesMut) {
+    let Abilities { answers_pings, kinds, are_members, address, told, reads_second_format } = abilities;
     let mut mirror = HelloMirror::from(hello);
-    mirror.address = address.map(str::to_owned);
+    mirror.address = address;
+    mirror.reads_second_format = reads_second_format.then_some(true);
+    mirror.answers_pings = answers_pings.then_some(true);
+    mirror.told = Some(told).filter(|told| *told != Introduction::default());
     mirror.kinds = Some(kinds).filter(|kinds| *kinds > KINDS_AT_FIRST);
     mirror.are_members = (are_members && kinds >= KINDS_WITH_GREETINGS).then_some(true);
     parts::encode_frame(Kind::Hello, &mirror, into);
@@ -246,16 +251,12 @@ pub(super) fn encode_hello_knowing(kinds: u64, are_members: bool, address: Optio
 
 /// Like [`encode_hello`], for a client of this release.
 pub(super) fn encode_client_hello(hello: &Hello, into: &mut BytesMut) {
-    let mut mirror = HelloMirror::from(hello);
-    mirror.reads_second_format = Some(true);
-    parts::encode_frame(Kind::Hello, &mirror, into);
+    encode_hello_with(Abilities { reads_second_format: true, ..Abilities::default() }, hello, into);
 }
 
 /// Like [`encode_hello`], for a member that answers the client's pings.
 pub fn encode_welcome(hello: &Hello, into: &mut BytesMut) {
-    let mut mirror = HelloMirror::from(hello);
-    mirror.answers_pings = Some(true);
-    parts::encode_frame(Kind::Hello, &mirror, into);
+    encode_hello_with(Abilities { answers_pings: true, ..Abilities::default() }, hello, into);
 }
 
 /// Appends a ping to `into`.

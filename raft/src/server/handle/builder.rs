@@ -95,6 +95,8 @@ pub(super) struct Settings {
     pub listen: String,
     pub advertise: Option<String>,
     pub list: Vec<String>,
+    pub expected: Option<usize>,
+    pub may_found: bool,
     pub role: Role,
     pub cluster: Option<ClusterId>,
     pub join_within: Option<Duration>,
@@ -163,6 +165,8 @@ impl<M: Replicated> Builder<M> {
             listen: "127.0.0.1:0".to_owned(),
             advertise: None,
             list: Vec::new(),
+            expected: None,
+            may_found: true,
             role: Role::Voter,
             cluster: None,
             join_within: None,
@@ -196,10 +200,25 @@ impl<M: Replicated> Builder<M> {
     /// The address of any member, or one list that is the same on all machines.
     ///
     /// A node with an empty folder joins the cluster that it finds there. If the list names the node itself, and all others in it
-    /// answer that they have no cluster either, one of them founds it. A node without any address founds a cluster of its own,
-    /// unless a member of its former cluster dials it within a second.
+    /// answer that they have no cluster and the same list, one of them founds it. A name with several addresses, or a load balancer,
+    /// needs [`Self::expect_nodes`] for that. A node without any address founds a cluster of its own, unless a member of its former
+    /// cluster dials it within six [election timeouts](Self::election_timeout).
     pub fn join(mut self, addresses: impl Addresses) -> Self {
         self.settings.list.extend(addresses.into_list());
+        self
+    }
+
+    /// The number of nodes of a new cluster. No node founds it before so many have answered. With it, one name for all nodes is
+    /// enough for [`Self::join`], such as a headless Service of Kubernetes. It must be more than half of the nodes that start.
+    pub fn expect_nodes(mut self, nodes: usize) -> Self {
+        self.settings.expected = Some(nodes);
+        self
+    }
+
+    /// With `false`, a node with an empty folder only joins, and never founds a cluster. Set it once the cluster exists: nodes
+    /// whose volumes are all missing then fail, and do not serve an empty state. Default `true`.
+    pub fn may_found(mut self, may_found: bool) -> Self {
+        self.settings.may_found = may_found;
         self
     }
 
@@ -221,7 +240,8 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// The id of the cluster. A folder or a join address of another cluster is then refused. By default the founder draws an id.
+    /// The id of the cluster. A folder or a join address of another cluster is then refused, and calls of its members are ignored.
+    /// By default the founder draws an id.
     pub fn cluster(mut self, cluster: ClusterId) -> Self {
         self.settings.cluster = Some(cluster);
         self

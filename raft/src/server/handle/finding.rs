@@ -1,24 +1,33 @@
-//! Finds the cluster of a node with an empty folder, or decides that the node founds one.
+//! The questions of a node before its server boots. With an empty folder it finds its cluster, or founds one. With a used folder it
+//! looks for copies of that folder, and for its own address.
 //!
-//! The node asks each address of its list, and answers the same question meanwhile ([`Responder`]).
+//! The node asks every address of its list, and answers the same question meanwhile ([`Responder`]).
 //!
-//! - If a member answers anywhere, or dials this node, the node joins that cluster. So a founder that has lost its disk joins, too.
-//! - If the list names this node itself, all others wait as well, and this node has the lowest id, it claims the founding. It then
-//!   asks all again, and founds only if all still wait. Of two nodes that claim at once, at least one sees the other.
-//! - Silence never founds a cluster. A node without a list is a list of one.
+//! - If a cluster with a quorum answers, an empty node joins it. So a founder that has lost its disk joins, too.
+//! - If the [census](super::census) allows it, the node claims the founding. It then asks all again, and founds only if that still
+//!   holds. Of two nodes that claim at once, at least one sees the other.
+//! - A member that calls stops the founding. The node joins that caller only if its list names no other node, because another
+//!   deployment may have had the address before.
 //!
 //! Not here: the changes that make the node a member ([`super::joining`]).
 
+use core::net::SocketAddr;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use super::record::Record;
-use super::{BuildError, Role};
+use super::builder::Settings;
+use super::census::{Census, uncounted};
+use super::record::{self, Record};
+use super::{BuildError, rivals};
 use crate::membership::Configuration;
 use crate::server::backoff::Backoff;
-use crate::server::dialling::Trouble;
+use crate::server::bond::{self, DRAWN_DIGITS};
+use crate::server::cluster::ClusterClient;
 use crate::server::env::Env;
-use crate::server::probe::{Found, Responder, probe, status_at};
+use crate::server::probe::{self, Invitation, Question, SAMPLES, Sighting};
+use crate::server::responder::Responder;
 use crate::server::tasks::lock;
+use crate::server::wire::Introduction;
 use crate::status::{Kind, Status};
 use crate::types::{ClusterId, LocalTime, NodeId, Peer};
 
@@ -28,142 +37,225 @@ const PAUSE_NS: (u64, u64) = (20_000_000, 300_000_000);
 /// The time between two log lines about a wait.
 const TELL_NS: u64 = 5_000_000_000;
 
+/// The time in which a leader must show that it has a quorum.
+const QUORUM: Duration = Duration::from_secs(5);
+
 /// A search for a cluster.
 pub(super) struct Search<'a, E> {
     pub env: &'a E,
     pub responder: &'a Responder,
-    pub list: &'a [String],
-    /// The address of this node, as far as it is known.
-    pub own_address: Option<String>,
-    pub machine: &'a str,
-    /// The only cluster that the node may belong to.
-    pub cluster: Option<ClusterId>,
-    pub role: Role,
+    pub settings: &'a Settings,
+    /// The address of this node by its settings.
+    pub given: Option<String>,
+    /// The address of its listener.
+    pub bound: String,
     /// The node founds nothing before this time, because members of its former cluster need a moment to dial it.
     pub quiet_until: LocalTime,
-    /// The reason why it must not found a cluster, if there is one.
+    /// The reason why its folder forbids a founding, if there is one.
     pub no_founding: Option<String>,
     pub until: LocalTime,
 }
 
-/// The answers of all addresses but the node's own.
-type Answers = Vec<(String, Result<Found, Trouble>)>;
+/// A folder that has its cluster.
+pub(super) struct Known {
+    pub record: Record,
+    pub has_peers: bool,
+    pub has_met_copy: bool,
+}
+
+/// The result of a search.
+pub(super) struct Outcome {
+    pub record: Record,
+    pub address: String,
+    /// The last answers of the list.
+    pub seen: Vec<Sighting>,
+    /// The voters that a start waits for, if the node has not joined yet.
+    pub voters: usize,
+}
+
+/// The reason why a round has no result.
+enum Obstacle {
+    /// It may pass. The start ends with this error if it has not passed in time.
+    Passing(BuildError),
+    Final(BuildError),
+}
+
+fn wait(reason: String) -> Obstacle {
+    Obstacle::Passing(BuildError::Join(reason))
+}
+
+fn refuse(reason: String) -> Obstacle {
+    Obstacle::Final(BuildError::Contradiction(reason))
+}
 
 impl<E: Env> Search<'_, E> {
     fn me(&self) -> NodeId {
         lock(&self.responder.answer).node
     }
 
-    /// Asks each address of the list. Returns whether one of them is this node's own, too.
-    async fn ask_all(&mut self) -> (Answers, bool) {
-        let (mut answers, mut is_listed) = (Vec::new(), false);
-        for address in self.list {
-            let is_own = self.own_address.as_ref() == Some(address);
-            match if is_own { None } else { Some(probe(self.env, address, None).await) } {
-                Some(answer) if answer.as_ref().ok().is_none_or(|found| found.node != self.me()) => {
-                    answers.push((address.clone(), answer))
-                }
-                _ => {
-                    self.own_address.get_or_insert_with(|| address.clone());
-                    is_listed = true;
-                }
-            }
-        }
-        (answers, is_listed)
+    fn census<'a>(&'a self, seen: &'a [Sighting]) -> Census<'a> {
+        let me = lock(&self.responder.answer).process();
+        Census { me, given: self.given.as_deref(), bound: &self.bound, expected: self.settings.expected, seen }
     }
 
-    /// Checks that the list does not contradict a folder that has its cluster already. Returns the members that have answered.
-    pub async fn confirm(&mut self, cluster: ClusterId) -> Result<Vec<(NodeId, String)>, BuildError> {
-        let (answers, _) = self.ask_all().await;
-        let members = Vec::from_iter(answers.into_iter().filter_map(|(address, found)| Some((found.ok()?, address))));
-        let (ours, others): (Vec<_>, Vec<_>) = members.into_iter().partition(|(found, _)| found.cluster == Some(cluster));
-        if let Some((other, address)) = others.iter().find_map(|(found, address)| Some((found.cluster?, address)))
-            && ours.is_empty()
-        {
-            return Err(BuildError::Contradiction(format!(
-                "found a member of cluster {other} at {address}, expected one of cluster {cluster}, to which this folder belongs; \
-                 correct the address, or join with an empty folder"
-            )));
-        }
-        Ok(ours.into_iter().map(|(found, address)| (found.node, address)).collect())
+    /// Asks these names. A node that has found itself in its list tells that list.
+    async fn ask(&self, names: &[String], is_listed: bool) -> Vec<Sighting> {
+        let own = lock(&self.responder.answer).told.clone();
+        let told = Introduction { takes_any: true, list: own.list.filter(|_| is_listed), ..own };
+        let samples = SAMPLES.max(3 * self.settings.expected.unwrap_or(0));
+        probe::survey(self.env, names, &Question { cluster: ClusterId(0), told, samples }).await
     }
 
-    /// Checks that no other node answers at this node's address. It would lose its place in the cluster to this one.
-    pub async fn check_own_address(&self) -> Result<(), BuildError> {
-        let Some(address) = &self.own_address else { return Ok(()) };
-        match probe(self.env, address, None).await {
-            Ok(found) if found.node != self.me() => Err(BuildError::Settings(format!(
-                "advertise: found node {} at {address}, expected the address of this node",
-                found.node
-            ))),
-            // A node may be unable to reach itself through the address that others use.
-            Ok(_) | Err(_) => Ok(()),
-        }
-    }
-
-    /// Searches until the node has a cluster. Returns its record, and whether it is one of a list that is the same everywhere.
-    pub async fn run(&mut self) -> Result<(Record, bool), BuildError> {
+    /// Asks until the node has a cluster and an address.
+    pub async fn run(&self, known: Option<&Known>) -> Result<Outcome, BuildError> {
         let (env, mut pauses) = (self.env, Backoff::new(PAUSE_NS.0, PAUSE_NS.1, self.env.entropy()));
-        let mut tell_at = env.now().plus_ns(TELL_NS);
+        let (mut tell_at, mut is_listed) = (env.now().plus_ns(TELL_NS), false);
+        self.check_own_address().await?;
         loop {
-            let (mut answers, is_listed) = self.ask_all().await;
-            let is_founder = is_listed || self.list.is_empty();
-            let invitation = lock(&self.responder.invitation).clone().filter(|_| is_founder);
-            let mut reasons = Vec::new();
-            if let Some(invitation) = &invitation {
-                reasons
-                    .push(format!("a member of cluster {} expects a member here, so this node founds none", invitation.cluster));
-                if let Some(address) = &invitation.address {
-                    answers.push((address.clone(), probe(env, address, None).await));
+            let seen = self.ask(&self.settings.list, is_listed).await;
+            let census = self.census(&seen);
+            is_listed = census.is_listed();
+            let round = match known {
+                Some(known) => self.resume(census, known).await,
+                None => self.begin(census).await,
+            };
+            match round {
+                Ok((record, address)) => {
+                    return Ok(Outcome { voters: record.voters.min(census.majority()), record, address, seen });
                 }
-            }
-            if let Some(record) = self.find_member(&answers, &mut reasons).await? {
-                return Ok((record, is_listed));
-            }
-            let may_found = is_founder && invitation.is_none() && self.role == Role::Voter && env.now() >= self.quiet_until;
-            if may_found && let Some(record) = self.found(&answers).await? {
-                return Ok((record, is_listed));
-            }
-            let reasons = if reasons.is_empty() { "no member has called".to_owned() } else { reasons.join("; ") };
-            if env.now() >= self.until {
-                return Err(BuildError::Join(format!("found no cluster in time: {reasons}")));
-            }
-            if env.now() >= tell_at {
-                tracing::warn!(target: "squall", node = self.me().0, "waits for a cluster: {reasons}");
-                tell_at = env.now().plus_ns(TELL_NS);
+                Err(Obstacle::Passing(why)) if env.now() < self.until => {
+                    if env.now() >= tell_at {
+                        tracing::warn!(target: "squall", node = self.me().0, "waits for a cluster: {why}");
+                        tell_at = env.now().plus_ns(TELL_NS);
+                    }
+                }
+                Err(Obstacle::Passing(BuildError::Join(why))) => {
+                    return Err(BuildError::Join(format!("found no cluster in time: {why}")));
+                }
+                Err(Obstacle::Passing(error) | Obstacle::Final(error)) => return Err(error),
             }
             env.sleep_until(env.now().plus_ns(pauses.next_delay_ns())).await;
         }
     }
 
-    /// Returns the record for the cluster that has answered, if one has. Adds the reason why each address was of no use.
-    async fn find_member(&self, answers: &Answers, reasons: &mut Vec<String>) -> Result<Option<Record>, BuildError> {
-        let mut found: Option<(Status, &String)> = None;
-        for (address, answer) in answers {
-            let status = match answer {
-                Ok(Found { cluster: Some(cluster), node }) => status_at(self.env, *cluster, *node, address).await,
-                Ok(Found { cluster: None, .. }) => Err(format!("{address} waits for a cluster, too")),
-                Err(trouble) => Err(trouble.to_string()),
-            };
-            match status {
-                Ok(status) => {
-                    self.check(&status, address, found.as_ref().map(|(first, _)| first.cluster))?;
-                    if status.role.is_none() || status.member(status.id).is_none() {
-                        reasons.push(format!("{address} is no working member at present: {status}"));
-                    } else if found.as_ref().is_none_or(|(best, _)| best.commit_index < status.commit_index) {
-                        found = Some((status, address));
-                    }
-                }
-                Err(reason) => reasons.push(reason),
+    /// Checks that no other node answers at this node's address. It would lose its place in the cluster to this one.
+    async fn check_own_address(&self) -> Result<(), BuildError> {
+        let seen = self.ask(self.given.as_slice(), false).await;
+        let Some((Sighting { name, .. }, other)) = self.census(&seen).others().next() else { return Ok(()) };
+        Err(BuildError::Settings(format!("advertise: found node {} at {name}, expected the address of this node", other.node)))
+    }
+
+    fn own_address(&self, census: Census<'_>, has_peers: bool) -> Result<String, Obstacle> {
+        census.own_address(has_peers).map(str::to_owned).ok_or_else(|| {
+            let error = BuildError::Settings(format!(
+                "{}listen: found {}, which names no single address of this node; expected `advertise`, or its address in the list of `join`",
+                troubles(census),
+                self.settings.listen
+            ));
+            // A name may resolve late.
+            let has_name = self.settings.list.iter().any(|name| name.parse::<SocketAddr>().is_err());
+            if has_name || census.silent().next().is_some() { Obstacle::Passing(error) } else { Obstacle::Final(error) }
+        })
+    }
+
+    /// One round of a node whose folder has its cluster.
+    async fn resume(&self, census: Census<'_>, known: &Known) -> Result<(Record, String), Obstacle> {
+        let Known { record, has_peers, has_met_copy } = known;
+        let mut copies = census.others().filter(|(_, card)| (card.cluster, card.node) == (Some(record.cluster), record.me.node));
+        if let Some((seen, copy)) = copies.find(|(_, copy)| *has_met_copy || !copy.told.yields) {
+            // A supervisor starts this node again, also while the other one is down. Only a founder's folder could lead alone then.
+            if !copy.told.is_starting && !has_met_copy && record.is_founder() {
+                record::note_copy(self.env).await.map_err(Obstacle::Final)?;
             }
+            let theirs = seen.status().map_or_else(|_| "starting".to_owned(), bond::side);
+            let sides = format!("that one is {theirs}, and this one has not started");
+            return Err(refuse(rivals::about_copy(copy.address().unwrap_or(&seen.address), &sides)));
         }
-        Ok(found.and_then(|(status, address)| self.record_for(&status, address)))
+        if *has_met_copy {
+            if census.silent().next().is_some() || census.expected.is_some_and(|nodes| census.nodes().len() < nodes) {
+                return Err(Obstacle::Passing(BuildError::Contradiction(format!(
+                    "{}this folder has met a copy of itself, so it starts only when the whole list answers without one; start the \
+                     other nodes, or remove {} if this is the one folder to keep",
+                    troubles(census),
+                    record::path_of(self.env, record::COPIED)
+                ))));
+            }
+            let address = self.own_address(census, *has_peers)?;
+            record::forget_copy(self.env).await.map_err(Obstacle::Final)?;
+            return Ok((record.clone(), address));
+        }
+        Ok((record.clone(), self.own_address(census, *has_peers)?))
+    }
+
+    /// One round of a node with an empty folder.
+    async fn begin(&self, census: Census<'_>) -> Result<(Record, String), Obstacle> {
+        let is_ready = self.no_founding.is_none() && self.check_calls(census).is_ok();
+        lock(&self.responder.answer).told.founders = census.founders().ok().filter(|_| is_ready);
+        let (calls, has_no_list) = (lock(&self.responder.calls).clone(), census.seen.is_empty());
+        let former = calls
+            .member
+            .filter(|(_, has_same_list)| has_no_list || *has_same_list && census.is_alone() && census.founders().is_ok());
+        let caller = calls.operator.filter(|_| has_no_list || census.is_listed()).or(former.map(|(member, _)| member));
+        let mut seen = self.ask(caller.and_then(|caller| caller.address).as_slice(), false).await;
+        seen.extend(census.others().map(|(seen, _)| seen.clone()));
+        let result = match self.find_member(&seen).await {
+            Ok(Some(record)) => self.own_address(census, true).map(|address| (record, address)),
+            Ok(None) => self.found(census).await,
+            Err(obstacle) => Err(obstacle),
+        };
+        match result {
+            Ok((record, address)) => Ok((Record { voters: census.majority(), ..record }, address)),
+            Err(Obstacle::Passing(BuildError::Join(why))) => {
+                let told = |seen: &Sighting| match (&seen.card, seen.status()) {
+                    (Ok(card), _) if card.cluster.is_none() => format!("{} waits for a cluster, too; ", seen.address),
+                    (_, Ok(status)) => format!("{}: {status}; ", seen.address),
+                    (_, Err(why)) => format!("{why}; "),
+                };
+                Err(wait(format!("{}{}{why}", troubles(census), String::from_iter(seen.iter().map(told)))))
+            }
+            Err(other) => Err(other),
+        }
+    }
+
+    /// Returns the record for the cluster that has answered, if one has.
+    async fn find_member(&self, seen: &[Sighting]) -> Result<Option<Record>, Obstacle> {
+        let answers = probe::answers(seen);
+        answers.iter().try_for_each(|(address, status)| self.check(status, address))?;
+        if let Some(split) = bond::split(&answers) {
+            return Err(refuse(format!("{split}; give `join` the nodes of one cluster only, or stop those of the other one")));
+        }
+        let Some((reached, status)) = probe::best(&answers).filter(|(_, status)| bond::is_working(status)) else {
+            return Ok(None);
+        };
+        // A folder that took the id of a cluster without a quorum would stand in the way of that cluster's revival.
+        let client = ClusterClient::of_sightings(self.env, seen).map_err(wait)?;
+        // A leader applies no barrier while it encodes its state. The join waits for that.
+        let is_busy = answers.iter().any(|(_, status)| status.is_leader() && status.snapshot_bytes_done.is_some());
+        if !is_busy && let Err(failure) = client.within(QUORUM).barrier().await {
+            return Err(wait(format!(
+                "cluster {} cannot take a member: {failure}; start its other members, or if most of them are lost for ever, run \
+                 `squallctl wal revive` on the folder of a survivor",
+                status.cluster
+            )));
+        }
+        if status.member(self.me()).is_some() {
+            lock(&self.responder.answer).node = draw_id(self.env);
+            return Ok(None);
+        }
+        let voters = status.members.iter().filter(|member| member.kind != Kind::Learner);
+        let Ok(first) = Configuration::of_voters(voters.map(|member| member.id)) else { return Ok(None) };
+        let mut peers =
+            BTreeMap::from_iter(status.members.iter().filter_map(|member| Some((member.id, member.address.clone()?))));
+        peers.entry(status.id).or_insert_with(|| reached.to_owned());
+        let origin = answers.iter().filter(|(_, other)| bond::is_working(other)).find_map(|(_, other)| other.origin);
+        let me = Peer { node: self.me(), ..Peer::default() };
+        Ok(Some(Record { cluster: status.cluster, me, machine: self.settings.machine.clone(), first, peers, origin, voters: 0 }))
     }
 
     /// Checks that a member belongs to a cluster that this node may join.
-    fn check(&self, status: &Status, address: &str, of_others: Option<ClusterId>) -> Result<(), BuildError> {
-        let (cluster, machine) = (status.cluster, self.machine);
-        let found = match (self.cluster.or(of_others), &status.machine) {
+    fn check(&self, status: &Status, address: &str) -> Result<(), Obstacle> {
+        let (cluster, machine) = (status.cluster, &self.settings.machine);
+        let found = match (self.settings.cluster, &status.machine) {
             (Some(expected), _) if expected != cluster => {
                 format!("found a member of cluster {cluster}, expected one of cluster {expected}")
             }
@@ -172,45 +264,50 @@ impl<E: Env> Search<'_, E> {
             }
             _ => return Ok(()),
         };
-        Err(BuildError::Contradiction(format!("{address}: {found}")))
+        Err(refuse(format!("{address}: {found}")))
     }
 
-    /// The record of a node that joins through the member with this status.
-    fn record_for(&self, status: &Status, address: &str) -> Option<Record> {
-        if status.member(self.me()).is_some() {
-            lock(&self.responder.answer).node = draw_id(self.env);
-            return None;
+    /// Checks that no caller speaks against a founding.
+    fn check_calls(&self, census: Census<'_>) -> Result<(), String> {
+        let calls = lock(&self.responder.calls).clone();
+        if let Some(Invitation { cluster, address }) = calls.operator.or(calls.member.map(|(member, _)| member)) {
+            return Err(format!(
+                "a member of cluster {cluster} expects a member here, so this node founds none; if this node belongs to that cluster, \
+                 add {} to `join`; if not, give it another address, or its own cluster id with `Builder::cluster`",
+                address.as_deref().unwrap_or("the address of a member")
+            ));
         }
-        let voters = status.members.iter().filter(|member| member.kind != Kind::Learner);
-        let first = Configuration::of_voters(voters.map(|member| member.id)).ok()?;
-        let mut peers =
-            BTreeMap::from_iter(status.members.iter().filter_map(|member| Some((member.id, member.address.clone()?))));
-        peers.insert(status.id, address.to_owned());
-        let me = Peer { node: self.me(), ..Peer::default() };
-        Some(Record { cluster: status.cluster, me, machine: self.machine.to_owned(), first, peers })
+        let is_shared = calls.has_sibling && census.is_alone() && census.expected.is_none();
+        census.seen.first().filter(|_| is_shared).map_or(Ok(()), |seen| Err(uncounted(&seen.name)))
     }
 
     /// Founds a cluster if it is this node's turn.
-    async fn found(&mut self, answers: &Answers) -> Result<Option<Record>, BuildError> {
-        let me = self.me();
-        let all_wait =
-            |answers: &Answers| answers.iter().all(|(_, found)| matches!(found, Ok(Found { cluster: None, node }) if *node > me));
-        if !all_wait(answers) {
-            return Ok(None);
+    async fn found(&self, census: Census<'_>) -> Result<(Record, String), Obstacle> {
+        if !self.settings.founds() {
+            return Err(wait("the folder is empty, and the settings forbid this node to found a cluster".to_owned()));
         }
-        if let Some(reason) = self.no_founding.take() {
-            return Err(BuildError::Contradiction(reason));
+        let founders = self.check_calls(census).and_then(|()| census.founders()).map_err(wait)?;
+        let address = self.own_address(census, !census.is_alone())?;
+        if self.env.now() < self.quiet_until {
+            return Err(wait("no member has called".to_owned()));
         }
-        // JSON has exact numbers of 15 digits.
-        let cluster = self.cluster.unwrap_or_else(|| ClusterId(draw(self.env, 15)));
+        self.no_founding.clone().map_or_else(|| census.founds().map_err(wait), |reason| Err(refuse(reason)))?;
+        let (me, cluster) = (self.me(), self.settings.cluster.unwrap_or_else(|| ClusterId(draw(self.env, DRAWN_DIGITS))));
         lock(&self.responder.answer).cluster = Some(cluster);
-        if all_wait(&self.ask_all().await.0) && lock(&self.responder.invitation).is_none() {
+        let seen = self.ask(&self.settings.list, true).await;
+        let again = self.census(&seen);
+        if again.founders() == Ok(founders) && again.founds().and_then(|()| self.check_calls(again)).is_ok() {
             tracing::info!(target: "squall", node = me.0, "founds cluster {cluster}");
-            return Ok(Some(Record::of_founder(cluster, me, self.machine.to_owned())));
+            return Ok((Record::of_founder(cluster, me, self.settings.machine.clone()), address));
         }
         lock(&self.responder.answer).cluster = None;
-        Ok(None)
+        Err(wait("the answers of the list have changed".to_owned()))
     }
+}
+
+/// The trouble at each silent address, as the beginning of a message.
+fn troubles(census: Census<'_>) -> String {
+    census.silent().filter_map(|seen| seen.status().err()).map(|trouble| trouble + "; ").collect()
 }
 
 /// The id of a node with an empty folder. So a node that has lost its disk is a new member, and no old promise counts for it.

@@ -8,8 +8,10 @@
 
 mod backup;
 mod builder;
+mod census;
 mod encoding;
 mod events;
+
 mod finding;
 mod health;
 mod joining;

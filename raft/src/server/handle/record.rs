@@ -4,7 +4,8 @@
 //! | --- | --- |
 //! | `member` | the magic `SQUALLMB`, the CRC-32C of the rest, and the fields of [`Record`]; a later release may add fields |
 //! | `member-next` | the same, while it is written |
-//! | `member-joined` | empty until the member has joined. From then on, a start changes no roles |
+//! | `member-joined` | empty until the member has joined. From then on, a start changes no roles. From byte 4 on: the cluster's version (`survey`) |
+//! | `member-copied` | empty. It exists from a meeting with a [copy](super::rivals) of the folder until no copy is left |
 //!
 //! The log ignores files with such names. Not here: the addresses that an operator edits (`server/files/peers.rs`).
 
@@ -18,6 +19,7 @@ use crate::greeting::fields::{Reader, Writer};
 use crate::membership::Configuration;
 use crate::process::{DiskError, DiskOp, DiskReply, FileName};
 use crate::server::env::Env;
+use crate::store::log_store::MARKER;
 use crate::store::names::Owner;
 use crate::types::{ClusterId, NodeId, Peer};
 
@@ -25,6 +27,7 @@ const MAGIC: &[u8; 8] = b"SQUALLMB";
 const MEMBER: &str = "member";
 const NEXT: &str = "member-next";
 const JOINED: &str = "member-joined";
+pub(super) const COPIED: &str = "member-copied";
 
 /// No record is longer.
 const BYTES_MAX: u64 = 1 << 20;
@@ -39,6 +42,10 @@ pub(super) struct Record {
     /// The members by which it acts until its log names others, and their addresses.
     pub first: Configuration,
     pub peers: BTreeMap<NodeId, String>,
+    /// The [origin](crate::server::bond) of the cluster. A restored folder gets it at its first start.
+    pub origin: Option<u64>,
+    /// The voters that a start waits for until the member has joined.
+    pub voters: usize,
 }
 
 /// The content of a folder at a start.
@@ -48,6 +55,7 @@ pub(super) struct Content {
     /// True if a server has run here. Its log must then be there, too.
     pub was_used: bool,
     pub has_joined: bool,
+    pub has_met_copy: bool,
     /// True if the folder is one of a server, and this start gives it a record.
     pub is_adopted: bool,
 }
@@ -56,7 +64,12 @@ impl Record {
     /// The record of a member that is alone in its cluster.
     pub fn of_founder(cluster: ClusterId, node: NodeId, machine: String) -> Self {
         let first = Configuration::of_voters([node]).expect("one voter");
-        Self { cluster, me: Peer { node, ..Peer::default() }, machine, first, peers: BTreeMap::new() }
+        Self { cluster, me: Peer { node, ..Peer::default() }, machine, first, peers: BTreeMap::new(), origin: None, voters: 0 }
+    }
+
+    /// Returns whether the cluster has begun with this member alone.
+    pub fn is_founder(&self) -> bool {
+        self.first.members() == [self.me.node]
     }
 
     /// The operations that make this record durable in a folder without one.
@@ -68,6 +81,8 @@ impl Record {
             .members(&self.first)
             .text(&self.machine);
         to.list(&Vec::from_iter(&self.peers), |to, (node, address)| to.number(node.0).text(address));
+        to.optional(self.origin, |to, origin| _ = to.number(origin));
+        to.number(self.voters as u64);
         let fields = to.into_bytes();
         let bytes = [&MAGIC[..], &crc32c(&fields).to_le_bytes(), &fields].concat().into();
         [
@@ -95,6 +110,9 @@ impl Record {
             first: from.members()?,
             machine: from.text()?,
             peers: from.list(|from| Some((NodeId(from.number()?), from.text()?)))?.into_iter().collect(),
+            // A record of 37f09a7 ends here.
+            origin: from.optional(Reader::number).flatten(),
+            voters: from.number().unwrap_or(0).try_into().ok()?,
         })
     }
 
@@ -105,17 +123,41 @@ impl Record {
         }
         Ok(())
     }
+
+    /// Like [`Self::write`], in a folder that has a record.
+    pub async fn replace<E: Env>(&self, env: &E) -> Result<(), BuildError> {
+        let [_creates_joined, rest @ ..] = self.writes();
+        for op in rest {
+            execute(env, op).await?;
+        }
+        Ok(())
+    }
 }
 
 /// Reads the folder, and removes what an interrupted [`Record::write`] has left.
 pub(super) async fn open<E: Env>(env: &E) -> Result<Content, BuildError> {
     let files = if let DiskReply::Files(files) = execute(env, DiskOp::List).await? { files } else { Vec::new() };
     let len_of = |name: &str| files.iter().find(|(file, _)| &*file.0 == name).map(|(_, len)| *len);
-    let mut content =
-        Content { record: None, was_used: false, is_adopted: false, has_joined: len_of(JOINED).is_some_and(|len| len > 0) };
+    let mut content = Content {
+        record: None,
+        was_used: false,
+        is_adopted: false,
+        has_met_copy: len_of(COPIED).is_some(),
+        has_joined: len_of(JOINED).is_some_and(|len| len > 0),
+    };
     if len_of(MEMBER).is_none() {
         content.was_used = content.has_joined
-            || files.iter().any(|(file, _)| matches!(Owner::of(file), Owner::Segment(_) | Owner::Snapshot(_) | Owner::Identity));
+            || files.iter().any(|(file, _)| &*file.0 == MARKER || matches!(Owner::of(file), Owner::Segment(_) | Owner::Identity));
+        let is_data =
+            |file: &FileName| matches!(Owner::of(file), Owner::Snapshot(_) | Owner::UnfinishedSnapshot(_) | Owner::Unfinished(_));
+        if let Some((file, _)) = files.iter().find(|(file, _)| !content.was_used && is_data(file)) {
+            return Err(BuildError::Contradiction(format!(
+                "{}: found no log, but {file} in the folder or in the snapshot store, expected both or neither; mount the log's volume, \
+                 or repeat an interrupted restore in a new folder; if the log is lost and `squallctl status` shows a leader, start \
+                 the node with a new folder and a new snapshot store",
+                path_of(env, "")
+            )));
+        }
         for file in [NEXT, JOINED].into_iter().filter(|file| len_of(file).is_some() && !content.has_joined) {
             execute(env, DiskOp::Remove { file: file.into() }).await?;
         }
@@ -128,9 +170,13 @@ pub(super) async fn open<E: Env>(env: &E) -> Result<Content, BuildError> {
     }
     if content.record.is_none() {
         return Err(BuildError::Folder(format!(
-            "{}: found it damaged, expected the record of a member; empty the folder, and the node joins as a new member",
+            "{}: found it damaged, expected the record of a member; keep the folder, because its log may be whole; if \
+             `squallctl status` shows a leader among the others, the node joins with a new folder",
             path_of(env, MEMBER)
         )));
+    }
+    if len_of(NEXT).is_some() {
+        execute(env, DiskOp::Remove { file: NEXT.into() }).await?;
     }
     if len_of(JOINED).is_none() {
         execute(env, DiskOp::Create { file: JOINED.into() }).await?;
@@ -149,12 +195,27 @@ pub(super) async fn note_joined<E: Env>(env: &E) -> Result<(), BuildError> {
         .map(drop)
 }
 
+/// Notes that a copy of this folder has run elsewhere.
+pub(super) async fn note_copy<E: Env>(env: &E) -> Result<(), BuildError> {
+    execute(env, DiskOp::Create { file: COPIED.into() }).await?;
+    execute(env, DiskOp::SyncDir).await.map(drop)
+}
+
+/// Notes that no copy of this folder is left.
+pub(super) async fn forget_copy<E: Env>(env: &E) -> Result<(), BuildError> {
+    execute(env, DiskOp::Remove { file: COPIED.into() }).await?;
+    execute(env, DiskOp::SyncDir).await.map(drop)
+}
+
 /// The path of a file beside the log, or of that folder, for messages.
 pub(super) fn path_of<E: Env>(env: &E, file: &str) -> String {
     env.about_disk().folder.map_or_else(|| format!("the node's disk, {file}"), |folder| folder.join(file).display().to_string())
 }
 
 async fn execute<E: Env>(env: &E, op: DiskOp) -> Result<DiskReply, BuildError> {
-    let failed = |error: DiskError| env.about_disk().failure.unwrap_or_else(|| format!("{}: {error}", path_of(env, MEMBER)));
+    let of_store = || env.snapshot_store_failure().map(|why| format!("the snapshot store: {why}"));
+    let failed = |error: DiskError| {
+        of_store().or(env.about_disk().failure).unwrap_or_else(|| format!("{}: {error}", path_of(env, MEMBER)))
+    };
     env.disk(op).await.map_err(|error| BuildError::Folder(failed(error)))
 }

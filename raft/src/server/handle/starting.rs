@@ -6,13 +6,15 @@
 //! Not here: the search for the cluster ([`super::finding`]), the changes of a join ([`super::joining`]).
 
 use core::net::SocketAddr;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use super::builder::{Parts, Place, Settings};
+use super::census::digest;
 use super::events::{Feeder, Hub};
-use super::finding::{Search, draw_id};
+use super::finding::{Known, Outcome, Search, draw, draw_id};
 use super::joining::Join;
 use super::record::{self, Content, Record};
 use super::upkeep::Upkeep;
@@ -21,6 +23,7 @@ use crate::applier::StateMachine;
 use crate::config::Config;
 use crate::membership::is_address;
 use crate::node::NodeConfig;
+use crate::server::bond::DRAWN_DIGITS;
 use crate::server::client::Options;
 use crate::server::cluster::{ClusterClient, Failure};
 use crate::server::env::{Env, Listener as _};
@@ -28,10 +31,12 @@ use crate::server::files::{Folder, PeersFile};
 use crate::server::limits::Limits;
 use crate::server::native::Native;
 use crate::server::network::{Standard, Tcp};
-use crate::server::probe::{Found, Responder};
+use crate::server::probe::Card;
+use crate::server::responder::Responder;
 use crate::server::shared_node::SharedNode;
 use crate::server::status::Profile;
 use crate::server::tap::Tap;
+use crate::server::wire::{Introduction, MEMBERS_MAX};
 use crate::server::{Server, ServerConfig, listen_at};
 use crate::types::{BootNumber, ClusterId, NodeId};
 
@@ -61,6 +66,7 @@ impl<M: Replicated> Builder<M> {
                 return Err(BuildError::Settings("folder: found an empty path, expected the folder of this member".to_owned()));
             }
             Place::Folder(path) => {
+                check_finished(&path)?;
                 let Folder { boot, files } = Folder::open(&path).map_err(|error| BuildError::Folder(error.to_string()))?;
                 let path = std::path::absolute(&path).unwrap_or(path);
                 (Native::new(files), boot, Some(PeersFile::open(&path).map_err(BuildError::Folder)?))
@@ -103,7 +109,25 @@ impl<M: Replicated> Builder<M> {
     }
 }
 
+/// Refuses the folder of an interrupted `squallctl restore` or `wal revive`. They write into a subfolder, and move the log up last.
+fn check_finished(folder: &Path) -> Result<(), BuildError> {
+    let has_log = folder.join("log").read_dir().is_ok_and(|files| files.flatten().any(|file| file.file_name() != "lost+found"));
+    if has_log || !folder.join("unfinished").is_dir() {
+        return Ok(());
+    }
+    Err(BuildError::Contradiction(format!(
+        "{}: found the subfolder `unfinished` and no log, expected a whole folder; let `squallctl restore` or `squallctl wal revive` \
+         finish, or if it was interrupted, move this folder aside and run it again",
+        folder.display()
+    )))
+}
+
 impl Settings {
+    /// Returns whether the node may found a cluster.
+    pub(super) fn founds(&self) -> bool {
+        self.may_found && self.role == Role::Voter
+    }
+
     /// Finds the mistakes that need no folder and no network.
     fn check(&self) -> Result<(), BuildError> {
         let listen = self.listen.strip_suffix(":0").map_or_else(|| self.listen.clone(), |host| format!("{host}:1"));
@@ -116,6 +140,12 @@ impl Settings {
                     "{setting}: found `{found}`, expected a host and a port such as 10.0.0.4:7000"
                 )));
             }
+        }
+        let most = if self.list.is_empty() { 1 } else { MEMBERS_MAX };
+        if let Some(nodes) = self.expected.filter(|nodes| !(1..=most).contains(nodes)) {
+            return Err(BuildError::Settings(format!(
+                "expect_nodes: found {nodes}, expected 1, or up to {MEMBERS_MAX} with `join`"
+            )));
         }
         if self.snapshot_interval.is_some_and(|interval| interval.is_zero()) {
             return Err(BuildError::Settings("snapshot_interval: found 0, expected a time".to_owned()));
@@ -163,12 +193,14 @@ impl Settings {
                     machine: self.machine.clone(),
                     first: membership.clone(),
                     peers: peers.clone(),
+                    origin: None,
+                    voters: 0,
                 }
             }
             (None, None) => {
                 return Err(BuildError::Contradiction(format!(
                     "{folder}: found a log without the file `member`, expected an empty folder or one of a handle; \
-                     `Builder::adopt` takes over the folder of a `Server`"
+                     `Builder::adopt` takes over the folder of a `Server`; after an interrupted restore, repeat it in a new folder"
                 )));
             }
         };
@@ -185,35 +217,32 @@ impl Settings {
     }
 }
 
-/// The result of the steps before the server boots.
-struct Prepared {
-    record: Record,
-    address: String,
-    /// Members that have answered at the addresses of the list.
-    answered: Vec<(NodeId, String)>,
-    /// True if the node is new, and one of a list that is the same everywhere.
-    is_listed: bool,
-}
-
 /// Finds out who the node is, and makes that durable.
 async fn prepare<E: Env>(
     env: &E,
     settings: &Settings,
     listener: &mut E::Listener,
-    known: Option<Record>,
+    (known, content): (Option<Record>, &Content),
     file: Option<&PeersFile>,
-) -> Result<Prepared, BuildError> {
+    told: Introduction,
+) -> Result<Outcome, BuildError> {
     let node = known.as_ref().map_or_else(|| draw_id(env), |record| record.me.node);
-    let responder = Responder::new(Found { cluster: known.as_ref().map(|record| record.cluster), node });
+    let (cluster, given) = (known.as_ref().map(|record| record.cluster), settings.own_address(&listener.address())?);
+    let yields = if known.is_some() { content.has_met_copy } else { !settings.founds() };
+    let told = Introduction { address: given.clone(), is_starting: true, yields, ..told };
+    let responder = Responder::new(Card { cluster, node, told, ..Card::default() }, settings.cluster);
+    let known = known.map(|record| Known {
+        has_peers: !record.peers.is_empty() || file.is_some_and(|file| file.addresses().len() > 1),
+        has_met_copy: content.has_met_copy,
+        record,
+    });
     let (_, limits) = settings.for_engine(&Record::of_founder(ClusterId(1), node, String::new()), false);
-    let mut search = Search {
+    let search = Search {
         env,
         responder: &responder,
-        list: &settings.list,
-        own_address: settings.own_address(&listener.address())?,
-        machine: &settings.machine,
-        cluster: settings.cluster,
-        role: settings.role,
+        settings,
+        given,
+        bound: listener.address(),
         quiet_until: env.now().plus_ns(if settings.may_be_expected { limits.redial_max_ns.saturating_mul(3) } else { 0 }),
         no_founding: file.filter(|file| !file.addresses().is_empty()).map(|file| {
             format!(
@@ -225,23 +254,20 @@ async fn prepare<E: Env>(
         until: env.now().plus_ns(join_within_ns(settings)),
     };
     let work = async {
-        search.check_own_address().await?;
-        let is_new = known.is_none();
-        let (record, answered, is_listed) = match known {
-            Some(record) => (record.clone(), search.confirm(record.cluster).await?, false),
-            None => search.run().await.map(|(record, is_listed)| (record, Vec::new(), is_listed))?,
-        };
-        let Some(address) = search.own_address.take() else {
-            return Err(BuildError::Settings(format!(
-                "listen: found {}, which names no single address of this node; expected `advertise`, or its address in the list of `join`",
-                settings.listen
-            )));
-        };
-        if is_new {
-            *crate::server::tasks::lock(&responder.answer) = Found { cluster: Some(record.cluster), node: record.me.node };
-            record.write(env).await?;
+        let mut outcome = search.run(known.as_ref()).await?;
+        let record = &mut outcome.record;
+        // Each copy of a restored folder draws another origin here.
+        let draws = record.is_founder() && record.origin.is_none() && !content.was_used;
+        if draws {
+            record.origin = Some(draw(env, DRAWN_DIGITS));
         }
-        Ok(Prepared { record, address, answered, is_listed })
+        if known.is_none() {
+            crate::server::tasks::lock(&responder.answer).cluster = Some(record.cluster);
+            record.write(env).await?;
+        } else if draws {
+            record.replace(env).await?;
+        }
+        Ok(outcome)
     };
     responder.during(env, listener, work).await
 }
@@ -261,7 +287,10 @@ async fn start<M: Replicated, E: Env>(
     let mut content = record::open(&env).await?;
     let known = settings.record_of(&env, &mut content).await?;
     let mut listener = listen_at(&env, &settings.listen).await?;
-    let Prepared { record, address, answered, is_listed } = prepare(&env, &settings, &mut listener, known, file.as_ref()).await?;
+    let told =
+        Introduction { start: Some(env.entropy()), list: Some(digest(settings.list.iter().cloned())), ..Introduction::default() };
+    let Outcome { record, address, seen, voters } =
+        prepare(&env, &settings, &mut listener, (known, &content), file.as_ref(), told.clone()).await?;
     if content.is_adopted {
         record.write(&env).await?;
         record::note_joined(&env).await?;
@@ -274,10 +303,10 @@ async fn start<M: Replicated, E: Env>(
         name: settings.name.clone(),
         machine: Some(record.machine.clone()),
         address: Some(address.clone()),
-        origin: None,
-        list: None,
+        origin: record.origin,
+        list: told.list,
         copy: Arc::default(),
-        start: Some(env.entropy()),
+        start: told.start,
         gate: Some(survey::gate::<M>(&machine)),
         has_slow_queries: !machine.is_quick(),
         snapshots_in_proportion: !settings.has_own_schedule && (raft.snapshots.entries, raft.snapshots.bytes) == SNAPSHOT_AFTER,
@@ -310,7 +339,7 @@ async fn start<M: Replicated, E: Env>(
         record.peers.iter().for_each(|(node, address)| inner.client.know(*node, address));
     }
     let edited = file.iter().flat_map(|file| file.addresses().clone()).filter(|_| content.was_used);
-    edited.chain(answered).for_each(|(node, address)| inner.hear_address(node, &address));
+    edited.for_each(|(node, address)| inner.hear_address(node, &address));
     let Settings { snapshot_interval, stops_when_removed, role, .. } = settings;
     let upkeep = Upkeep { list: settings.list.clone(), file, snapshot_interval, stops_when_removed };
     let (health, list, member) = (std::mem::take(&mut settings.health), settings.list.clone(), Arc::clone(&inner));
@@ -326,8 +355,13 @@ async fn start<M: Replicated, E: Env>(
         Err(Failure::Removed) => return Err(BuildError::Removed),
         _ => raft.client.follow(&raft.status()),
     }
+    let status = raft.status();
+    if let Some(objection) = rivals::objection(&status, &seen) {
+        drop(raft.shutdown().await);
+        return Err(BuildError::Contradiction(objection));
+    }
+    rivals::members_among(&status, &seen).for_each(|(node, address)| raft.inner.hear_address(node, address));
     if !raft.inner.has_joined() {
-        let voters = if is_listed { settings.list.len() / 2 + 1 } else { 0 };
         raft.join(Join { list: &settings.list, role, voters, within_ns: join_within_ns(&settings), silence }).await?;
         record::note_joined(&env).await?;
         raft.inner.has_joined.store(true, Ordering::Release);

@@ -48,6 +48,43 @@ pub(in crate::server) struct HelloMirror {
     /// Set by a client that reads answers in the second encoding of values.
     #[prost(bool, optional, tag = "9")]
     pub(in crate::server) reads_second_format: Option<bool>,
+    #[prost(message, optional, tag = "10")]
+    pub(in crate::server) told: Option<Introduction>,
+}
+
+/// The facts that a handle tells about itself. Plain servers, and releases up to 37f09a7, tell none.
+#[derive(Clone, PartialEq, Eq, prost::Message)]
+pub(in crate::server) struct Introduction {
+    /// A random number of this start. Copies of a folder differ in it.
+    #[prost(fixed64, optional, tag = "1")]
+    pub start: Option<u64>,
+    /// The [origin](crate::server::bond) of its cluster.
+    #[prost(fixed64, optional, tag = "2")]
+    pub origin: Option<u64>,
+    /// Its own address, whichever one was dialled.
+    #[prost(string, optional, tag = "3")]
+    pub address: Option<String>,
+    /// A digest of its list.
+    #[prost(fixed64, optional, tag = "4")]
+    pub list: Option<u64>,
+    /// A digest of the nodes with which it is ready to found a cluster.
+    #[prost(fixed64, optional, tag = "5")]
+    pub founders: Option<u64>,
+    /// True if its server does not run yet.
+    #[prost(bool, tag = "6")]
+    pub is_starting: bool,
+    /// True if it leaves the founding to another node, or its place to a copy of its folder.
+    #[prost(bool, tag = "7")]
+    pub yields: bool,
+    /// In an answer: the address that the question came from.
+    #[prost(string, optional, tag = "8")]
+    pub seen_from: Option<String>,
+    /// In a question: the id of the running member that asks.
+    #[prost(uint64, optional, tag = "9")]
+    pub member: Option<u64>,
+    /// In a question: true if a request follows, whichever member answers.
+    #[prost(bool, tag = "10")]
+    pub takes_any: bool,
 }
 
 /// The abilities of the sender of a handshake.
@@ -61,20 +98,31 @@ pub(in crate::server) struct Abilities {
     pub(in crate::server) are_members: bool,
     /// The address of a member that it names.
     pub(in crate::server) address: Option<String>,
+    pub(in crate::server) told: Introduction,
     /// True if it reads answers in the second encoding of values.
     pub(in crate::server) reads_second_format: bool,
 }
 
 impl Default for Abilities {
     fn default() -> Self {
-        Self { answers_pings: false, kinds: KINDS_AT_FIRST, are_members: false, address: None, reads_second_format: false }
+        Self {
+            answers_pings: false,
+            kinds: KINDS_AT_FIRST,
+            are_members: false,
+            address: None,
+            reads_second_format: false,
+            told: Introduction::default(),
+        }
     }
 }
 
 /// Decodes a handshake, and what its sender is able to do.
 pub(in crate::server) fn decode_hello(payload: impl Payload) -> Result<(Hello, Abilities), WireError> {
     let mut mirror = HelloMirror::decode(payload)?;
+    let mut told = mirror.told.take().unwrap_or_default();
+    told.address.take_if(|address| !is_address(address));
     let abilities = Abilities {
+        told,
         answers_pings: mirror.answers_pings == Some(true),
         kinds: mirror.kinds.unwrap_or(KINDS_AT_FIRST),
         are_members: mirror.are_members == Some(true),
@@ -95,6 +143,7 @@ impl From<&Hello> for HelloMirror {
             kinds: None,
             are_members: None,
             address: None,
+            told: None,
             reads_second_format: None,
         }
     }

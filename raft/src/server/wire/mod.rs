@@ -37,7 +37,7 @@ pub use message::{
 };
 
 pub(super) use client::{ReplyMirror, RequestMirror};
-pub(super) use hello::{Abilities, HelloMirror, decode_hello};
+pub(super) use hello::{Abilities, HelloMirror, Introduction, decode_hello};
 pub(super) use message::{MessageMirror, decode_message, kind_of};
 
 /// A payload does not match the kind of its frame. The bytes arrived as they were sent. So the sender has an error, or
