@@ -465,7 +465,7 @@ observations! {
         /// The reason.
         objection: Objection,
     } for Audience::Alarmed(
-        "a node is refused; unless the member's own folder can be started, send `Change::renewed` and give it an empty one"
+        "a node is refused, because its folder is not the member's newest one; keep all folders, and see the remedy in that node's log"
     ) => {
         says(f): write!(f, "refuses the node that claims to be n{member}, because {objection}"),
         hashed(sink): tagged_pair(sink, 51, member.0, objection as u64),
@@ -493,7 +493,7 @@ observations! {
 
     /// The settings name other first members than those with which the folder began. The folder's count.
     FirstMembersKept for Audience::Warned(
-        "`Config::membership` differs from the first members of this folder, and is ignored; change members with `Request::Change`"
+        "`Config::membership` differs from the first members of this folder, and is ignored; change members with `squallctl`"
     ) => {
         says(f): f.write_str("keeps the first members of its folder"),
         hashed(sink): tagged(sink, 54, 0),
@@ -504,7 +504,7 @@ observations! {
         /// The member that it has met.
         from: NodeId,
     } for Audience::Warned(
-        "a cluster with this id runs already, so `Config::membership` founds none; a new member is added with `Request::Change`"
+        "a cluster with this id runs already, so `Config::membership` founds none; a new member is added with `squallctl add`"
     ) => {
         says(f): write!(f, "takes the first members of n{from}"),
         hashed(sink): tagged(sink, 55, from.0),
@@ -516,7 +516,7 @@ observations! {
         member: NodeId,
     } for Audience::Warned(
         "another node has other members than `Config::membership`; all founders need the same list, and a later member is added \
-         with `Request::Change`"
+         with `squallctl add`"
     ) => {
         says(f): write!(f, "founds no cluster with n{member}"),
         hashed(sink): tagged(sink, 56, member.0),

@@ -5,10 +5,19 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use crate::greeting::Objection;
 use crate::process::DiskError;
 use crate::store::StoreError;
 use crate::store::log_store::MARKER;
 use crate::types::NodeId;
+
+/// The remedy for a handle whose own folder is lost. The folder at hand may be the last copy of the data, so it is kept in each case.
+const REJOIN: &str = "ask the other members with `squallctl status`: if they have a leader, move this member's data aside, and \
+                      the node joins as a new member; if most members are lost, keep all folders, and run \
+                      `squallctl wal revive` on the newest one";
+
+/// The remedy for a server without a handle.
+const RENEW: &str = "send `Change::renewed` to the leader, move this folder aside, and start the member in its new incarnation";
 
 /// The reason why a server has halted. It is displayed as one line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +43,12 @@ pub struct Halted {
 
 impl fmt::Display for Halted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "node {} has halted: {}", self.node, self.reason)?;
+        write!(f, "node {} has halted: ", self.node)?;
+        if let Some(finding) = self.wrong_folder() {
+            let remedy = if self.has_handle { REJOIN } else { RENEW };
+            return write!(f, "{finding}. If that is lost, {remedy}");
+        }
+        f.write_str(self.reason)?;
         self.machine.iter().try_for_each(|words| write!(f, ": {words}"))?;
         if let Some(cause) = &self.store {
             return write!(f, ": {cause}");
@@ -59,6 +73,30 @@ impl fmt::Display for Halted {
 }
 
 impl Halted {
+    /// The finding, if the member was started without its own log, and the engine's words name no remedy that the reader has.
+    fn wrong_folder(&self) -> Option<String> {
+        let place = self.folder.as_ref().map(|folder| format!(" in {}", folder.display())).unwrap_or_default();
+        let reason = self.reason;
+        match (&self.error, &self.store) {
+            (Some(StoreError::NoLog { cluster, .. }), store) if self.has_handle || store.is_some() => Some(match store {
+                Some(cause) => format!("{reason}: {cause}; start the member with its own store"),
+                None => {
+                    format!("{reason}: found no log{place}, expected that of a member of cluster {cluster}; mount its volume")
+                }
+            }),
+            _ if !self.has_handle => None,
+            _ => {
+                let findings = [
+                    (Objection::OtherFolder, "another member knows this member with another folder"),
+                    (Objection::OlderCopy, "this folder is a backup or a clone, or its drive has lost writes"),
+                    (Objection::Renewed, "this member was renewed, and this is its folder from before"),
+                ];
+                let (_, finding) = findings.into_iter().find(|(objection, _)| objection.reason() == reason)?;
+                Some(format!("{finding}, so the log{place} may lack votes and entries; start the member with its newest folder"))
+            }
+        }
+    }
+
     /// Adds the next step for the operator. There is none for a missing log or one of another member: the configuration
     /// is wrong then, and the error says so.
     fn advise(&self, folder: &Path, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -68,9 +106,9 @@ impl Halted {
             Some(StoreError::NewerVersion { .. }) => write!(f, "; start the release that wrote it, or a later one"),
             Some(StoreError::Disk { error: DiskError::NoSpace, .. }) => write!(f, "; make room and start it again"),
             Some(StoreError::Disk { .. }) => {
-                write!(f, "; look for errors of the device in the kernel's log, then run `squall wal inspect {folder}`")
+                write!(f, "; look for errors of the device in the kernel's log, then run `squallctl wal inspect {folder}`")
             }
-            Some(_) => write!(f, "; run `squall wal inspect {folder}`"),
+            Some(_) => write!(f, "; run `squallctl wal inspect {folder}`"),
         }
     }
 }
@@ -101,8 +139,19 @@ mod tests {
         assert_eq!(
             halted(damaged).to_string(),
             "node 2 has halted: the log is damaged: wal.log: damaged at byte 512: the frame header does not match its checksum, \
-             in /data/it's/log; run `squall wal inspect '/data/it'\\''s/log'`"
+             in /data/it's/log; run `squallctl wal inspect '/data/it'\\''s/log'`"
         );
+    }
+
+    #[test]
+    fn a_handle_with_a_wrong_folder_is_told_to_keep_it() {
+        let missing = halted(StoreError::NoLog { cluster: crate::ClusterId(7), me: crate::types::Peer::default() });
+        let refused = |objection: Objection| Halted { reason: objection.reason(), error: None, ..missing.clone() };
+        for server in [refused(Objection::OtherFolder), refused(Objection::OlderCopy), refused(Objection::Renewed), missing] {
+            assert!(server.to_string().contains("new incarnation"), "{server}");
+            let said = Halted { has_handle: true, ..server }.to_string();
+            assert!(said.ends_with(REJOIN) && !said.contains("Change::") && !said.contains("empty"), "{said}");
+        }
     }
 
     #[test]

@@ -154,7 +154,7 @@ async fn a_server_whose_log_is_damaged_names_the_place_and_the_next_command() {
     let why = server.why_halted().expect("a reason").to_string();
     let name = segment.file_name().expect("a name").to_string_lossy().into_owned();
     let place = folder.join("log").canonicalize().expect("a folder").display().to_string();
-    for part in [&format!("{name}: damaged at byte 0"), &place, &format!("run `squall wal inspect '{place}'`")] {
+    for part in [&format!("{name}: damaged at byte 0"), &place, &format!("run `squallctl wal inspect '{place}'`")] {
         assert!(why.contains(part), "found {why:?}, expected {part:?}");
     }
     log.until(&["ERROR", &why]).await;

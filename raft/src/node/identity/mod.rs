@@ -43,21 +43,24 @@ use crate::process::{DiskError, DiskReply, Effect, Effects, OpId};
 use crate::store::StoreEvent;
 use crate::types::{LocalTime, LogIndex, NodeId};
 
-/// The reason with which a refused node halts. It names the remedy.
-const fn reason(objection: Objection) -> &'static str {
-    match objection {
-        Objection::OtherFolder => {
-            "another member knows this member with another folder, so this one would forget votes and entries; \
-             start it with its own folder, or if that is lost, send `Change::renewed` and start it with an empty folder \
-             in its new incarnation"
-        }
-        Objection::OlderCopy => {
-            "another member has seen this member further on, so this folder is a backup or a clone, or its drive has lost \
-             writes, and it would forget votes and entries; keep the newest folder running, or if that is lost, send `Change::renewed` \
-             and start the member with an empty folder in its new incarnation"
-        }
-        Objection::Renewed | Objection::OtherFounding => {
-            "this member was renewed, and this is its folder from before; start it with an empty folder in its new incarnation"
+impl Objection {
+    /// The reason with which a refused node halts. It names the remedy for a server without a handle.
+    pub(crate) const fn reason(self) -> &'static str {
+        match self {
+            Objection::OtherFolder => {
+                "another member knows this member with another folder, so this one would forget votes and entries; \
+                 start it with its own folder, or if that is lost, send `Change::renewed` and start it with an empty folder \
+                 in its new incarnation"
+            }
+            Objection::OlderCopy => {
+                "another member has seen this member further on, so this folder is a backup or a clone, or its drive has lost \
+                 writes, and it would forget votes and entries; keep the newest folder running, or if that is lost, send \
+                 `Change::renewed` and start the member with an empty folder in its new incarnation"
+            }
+            Objection::Renewed | Objection::OtherFounding => {
+                "this member was renewed, and this is its folder from before; start it with an empty folder in its new \
+                 incarnation"
+            }
         }
     }
 }
@@ -135,7 +138,7 @@ impl<S: StateMachine> Node<S> {
     fn halt_if_refused(&mut self, out: &mut Effects<Self>) -> bool {
         let Some(objection) = self.identity.as_ref().and_then(|identity| identity.record.refused) else { return false };
         out.observe(Observation::FolderRefused { objection });
-        out.push(Effect::Halt { reason: reason(objection) });
+        out.push(Effect::Halt { reason: objection.reason() });
         self.phase = NodePhase::Halted(None);
         true
     }

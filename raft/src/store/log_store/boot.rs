@@ -94,14 +94,15 @@ impl Opening {
         let is_of_a_log =
             |file: &FileName| matches!(Owner::of(file), Owner::Snapshot(_) | Owner::SnapshotAside(_) | Owner::Unknown);
         if let Some((file, _)) = self.files.iter().find(|(file, _)| is_of_a_log(file)) {
-            let cause = format!(
-                "found an empty log store, expected the log that belongs to {file}: is this the right store? If the log is lost, \
-                 send `Change::renewed` to the leader, and start the member in its new incarnation with an empty folder"
-            );
+            let cause = format!("found an empty log store, expected the log that belongs to {file}");
             return Err(Stop { cause, ..missing });
         }
         if !self.options.initialize {
-            return Err(Stop { cause: format!("{PLACE} is empty: {}", missing.cause), ..missing });
+            let cause = format!(
+                "{PLACE} is empty: found no log, expected that of node {} of cluster {cluster}, or a first start",
+                me.node
+            );
+            return Err(Stop { cause, ..missing });
         }
         self.doing = "writing the first state";
         Ok(Next::Store(LogOp(Call::Write(LogBatch { records: Vec::new(), state: self.state.encode(), kept: self.state.kept() }))))
