@@ -98,7 +98,7 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// [`Failure::OutOfTime`] without a leader and a quorum.
     pub async fn barrier(&self) -> Result<(), Failure> {
-        self.confirmed_leader(self.deadline()).await.map(drop)
+        self.pass_barrier(self.deadline()).await.map(drop)
     }
 
     /// The member that leads, as a quorum has confirmed during this call.
@@ -106,7 +106,7 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// As [`Self::barrier`].
     pub async fn verify_leader(&self) -> Result<NodeId, Failure> {
-        Ok(self.confirmed_leader(self.deadline()).await?.options.node)
+        Ok(self.confirmed_leader(self.deadline()).await?.0.options.node)
     }
 
     /// The members as the leader sees them, with their addresses, lags and last contacts.
@@ -274,7 +274,7 @@ impl<E: Env> ClusterClient<E> {
     async fn pass_leadership(&self, to: Option<NodeId>) -> Result<NodeId, Failure> {
         let (until, mut pauses) = (self.deadline(), self.pauses());
         loop {
-            let leader = self.confirmed_leader(until).await?;
+            let (leader, _) = self.confirmed_leader(until).await?;
             if let Some(to) = to.filter(|to| *to == leader.options.node) {
                 return Ok(to);
             }
@@ -282,7 +282,7 @@ impl<E: Env> ClusterClient<E> {
             let within_ns = until.0.saturating_sub(self.shared.env.now().0) / 2;
             match self.order(&leader, Request::HandOver { to, within_ns }, until).await {
                 Ok(Reply::HandedOver { .. }) => {
-                    let next = self.confirmed_leader(until).await.map_err(|_| Failure::Unknown(self.shared.standing()))?;
+                    let (next, _) = self.confirmed_leader(until).await.map_err(|_| Failure::Unknown(self.shared.standing()))?;
                     // Another member may have won the election.
                     if to.is_none() && next.options.node != leader.options.node {
                         return Ok(next.options.node);
@@ -297,12 +297,17 @@ impl<E: Env> ClusterClient<E> {
         }
     }
 
-    /// Sends a command without a session through the log. The member that answers has committed and applied it as the leader.
-    async fn confirmed_leader(&self, until: LocalTime) -> Result<Arc<Member<E>>, Failure> {
-        let request = || Request::Command { session: NO_SESSION, sequence: 1, first_outstanding: 1, command: Bytes::new() };
+    /// A command without a session. A follower that forwards it must not take an earlier barrier for this one, so its number is drawn.
+    fn new_barrier(&self) -> Request {
+        let sequence = (self.shared.env.entropy() >> 16) + 1;
+        Request::Command { session: NO_SESSION, sequence, first_outstanding: sequence, command: Bytes::new() }
+    }
+
+    /// Sends a barrier through the log, and returns a member that has applied it: the leader, or a follower that forwards commands.
+    async fn pass_barrier(&self, until: LocalTime) -> Result<Arc<Member<E>>, Failure> {
         loop {
             let mut errand = Errand::default();
-            match self.shared.ask_on(&mut errand, until, request, &mut Attempts::new()).await {
+            match self.shared.ask_on(&mut errand, until, || self.new_barrier(), &mut Attempts::new()).await {
                 Ok(Verdict::Reopen) => return Ok(Arc::clone(&lock(&self.shared.members)[errand.asked])),
                 Ok(_) => {}
                 Err(Failure::Unknown(_)) if self.shared.env.now() < until => {}
@@ -312,35 +317,64 @@ impl<E: Env> ClusterClient<E> {
         }
     }
 
-    /// Asks the leader something without an effect, until `take` accepts an answer.
-    async fn ask_leader<T>(&self, request: Request, until: LocalTime, take: fn(Reply) -> Option<T>) -> Result<T, Failure> {
+    /// A member that has applied a barrier, and leads afterwards. Its status is missing if it tells none, as the first releases do.
+    async fn confirmed_leader(&self, until: LocalTime) -> Result<(Arc<Member<E>>, Option<Status>), Failure> {
+        let (mut pauses, mut member) = (self.pauses(), self.pass_barrier(until).await?);
+        loop {
+            let named = match self.status_of(&member).await {
+                Ok(status) if !status.is_leader() => status.leader,
+                status => return Ok((member, status.ok())),
+            };
+            // The route stays with a follower as long as that forwards, so the leader is asked directly.
+            if let Some(named) = named {
+                self.shared.find(named, &member, until).await;
+                if let Ok(leader) = self.member(&named.into())
+                    && self.order(&leader, self.new_barrier(), self.soon(until)).await == Ok(Reply::SessionExpired)
+                {
+                    member = leader;
+                    continue;
+                }
+            }
+            self.pause_or_give_up(&mut pauses, until).await?;
+            member = self.pass_barrier(until).await?;
+        }
+    }
+
+    /// The members, with every change that was committed before this call.
+    pub(in crate::server) async fn configuration(&self, until: LocalTime) -> Result<Configuration, Failure> {
         let mut pauses = self.pauses();
         loop {
-            let leader = self.confirmed_leader(until).await?;
-            let soon = self.shared.env.now().plus_ns(STATUS_NS).min(until);
-            match self.order(&leader, request.clone(), soon).await.map(take) {
-                Ok(Some(answer)) => return Ok(answer),
-                _ if self.pause(&mut pauses, until).await => {}
-                Err(failure @ Failure::Refused(_)) => return Err(failure),
-                _ => return Err(Failure::OutOfTime(self.shared.standing())),
+            match self.order(&*self.pass_barrier(until).await?, Request::Members, self.soon(until)).await {
+                Ok(Reply::Members { members, .. }) => return Ok(members),
+                _ => self.pause_or_give_up(&mut pauses, until).await?,
             }
         }
     }
 
-    async fn configuration(&self, until: LocalTime) -> Result<Configuration, Failure> {
-        let take = |reply| if let Reply::Members { members, .. } = reply { Some(members) } else { None };
-        self.ask_leader(Request::Members, until, take).await
+    pub(in crate::server) async fn status_of_leader(&self, until: LocalTime) -> Result<Status, Failure> {
+        let mut pauses = self.pauses();
+        loop {
+            if let (leader, Some(status)) = self.confirmed_leader(until).await? {
+                self.shared.follow(&status, Some(&leader.options.address));
+                return Ok(status);
+            }
+            self.pause_or_give_up(&mut pauses, until).await?;
+        }
     }
 
-    pub(in crate::server) async fn status_of_leader(&self, until: LocalTime) -> Result<Status, Failure> {
-        let take = |reply| if let Reply::Status(status) = reply { Some(*status).filter(Status::is_leader) } else { None };
-        let status = self.ask_leader(Request::Status, until, take).await?;
-        self.shared.follow(&status, self.member(&status.id.into()).ok().as_ref().map(|known| known.options.address.as_str()));
-        Ok(status)
+    /// The status of the latest member that takes itself for the leader. It needs no barrier, which a busy state machine holds up.
+    pub(in crate::server) async fn presumed_leader(&self) -> Option<Status> {
+        let statuses = self.statuses().await.into_iter().filter_map(|(.., status)| status.ok());
+        statuses.filter(Status::is_leader).max_by_key(|status| status.term)
+    }
+
+    /// The deadline of a question that a member answers at once.
+    fn soon(&self, until: LocalTime) -> LocalTime {
+        self.shared.env.now().plus_ns(STATUS_NS).min(until)
     }
 
     async fn status_of(&self, member: &Member<E>) -> Result<Status, Failure> {
-        match self.order(member, Request::Status, self.shared.env.now().plus_ns(STATUS_NS).min(self.deadline())).await {
+        match self.order(member, Request::Status, self.soon(self.deadline())).await {
             Ok(Reply::Status(status)) => Ok(*status),
             Ok(_) | Err(Failure::Unknown(_)) => {
                 Err(Failure::Address(format!("{}: found no status in time, or an older release", member.options.address)))
@@ -390,7 +424,8 @@ impl<E: Env> ClusterClient<E> {
             let found = match probe(&self.shared.env, address, Some(&invitation)).await {
                 Ok(Found { cluster: Some(cluster), node }) if cluster == status.cluster => return Ok(node),
                 Ok(Found { cluster: Some(cluster), .. }) => {
-                    let found = format!("{address}: found a member of cluster {cluster}, expected a node with an empty folder");
+                    let found =
+                        format!("{address}: found a member of cluster {cluster}, expected a node that belongs to none yet");
                     return Err(Failure::Address(found));
                 }
                 Ok(Found { cluster: None, .. }) => format!("{address}: the node there has not come to this cluster; see its log"),
@@ -406,6 +441,10 @@ impl<E: Env> ClusterClient<E> {
 
     fn pauses(&self) -> Backoff {
         Backoff::new(PAUSE_NS.0, PAUSE_NS.1, self.shared.env.entropy())
+    }
+
+    async fn pause_or_give_up(&self, pauses: &mut Backoff, until: LocalTime) -> Result<(), Failure> {
+        if self.pause(pauses, until).await { Ok(()) } else { Err(Failure::OutOfTime(self.shared.standing())) }
     }
 
     /// Waits before a repetition. Returns false at once if no time would be left for it.
