@@ -1,4 +1,4 @@
-//! A thread on which a server's state machine works.
+//! A thread for work that blocks, such as that of a server's state machine.
 //!
 //! The runtime's threads for blocking work may all be busy, and then commands would wait for a name server.
 //! Not here: the work ([`super::applying`]).
@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 
 use tokio::runtime::Handle;
+use tokio::sync::oneshot;
 
 use super::tasks::lock;
 
@@ -17,6 +18,13 @@ type Work = Box<dyn FnOnce() + Send>;
 pub(super) struct WorkThread(Arc<Mutex<Option<mpsc::Sender<Work>>>>);
 
 impl WorkThread {
+    /// Waits for a piece of work, which continues if this future is dropped. `None` if it has panicked.
+    pub(super) async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
+        let (done, result) = oneshot::channel();
+        self.begin(Handle::current, move || drop(done.send(work())));
+        result.await.ok()
+    }
+
     /// Lets the thread do a piece of work behind all earlier ones. `runtime` returns that of the server.
     pub(super) fn begin(&self, runtime: impl Fn() -> Handle, work: impl FnOnce() + Send + 'static) {
         let queue = &mut *lock(&self.0);

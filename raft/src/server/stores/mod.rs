@@ -16,6 +16,8 @@ mod snapshot_files;
 
 mod given;
 
+mod restored;
+
 mod check;
 
 mod file_log;
@@ -26,6 +28,7 @@ pub(super) use self::given::GivenStores;
 pub use self::mem_disk::MemDisk;
 pub use self::mem_log::MemLog;
 pub use self::mem_snapshots::{DiscardSnapshots, MemSnapshots};
+pub(super) use self::restored::move_restored;
 pub use self::shared_snapshots::SharedSnapshots;
 pub use self::snapshots::{SnapshotSink, SnapshotStore, open_snapshot};
 pub use super::files::FolderSnapshots;

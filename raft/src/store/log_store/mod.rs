@@ -78,6 +78,15 @@ pub struct LogBatch {
 }
 
 impl LogBatch {
+    /// The first batch of a log that begins after a snapshot.
+    #[cfg(feature = "server")]
+    pub(crate) fn after_snapshot(owner: super::Identity, header: &super::snapshot::SnapshotHeader) -> Self {
+        let (purged, snapshot) = (header.last, header.encode().into());
+        let hard_state = crate::entry::HardState { term: purged.term.next(), vote: None };
+        let state = format::State { owner, batches: 1, hard_state, purged, last: purged.index, snapshot };
+        Self { records: Vec::new(), state: state.encode(), kept: state.kept() }
+    }
+
     /// The new records with their indexes. They follow the last record that the batch before has kept. There may be none.
     pub fn records(&self) -> impl Iterator<Item = (u64, &Bytes)> {
         (self.kept.end - self.records.len() as u64..).zip(&self.records)
