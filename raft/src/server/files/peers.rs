@@ -40,7 +40,7 @@ impl PeersFile {
         &self.known
     }
 
-    /// Returns the lines that an operator has edited since the last call. If there are none, writes the member's addresses.
+    /// Returns the lines that an operator has edited since the last call. If there are none, writes the member's addresses. This blocks.
     ///
     /// # Errors
     /// Once for each mistake in the file, which then stays as it is.

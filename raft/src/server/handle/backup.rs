@@ -3,7 +3,7 @@
 //! A backup is the magic `SQUALLBK`, one [record](crate::store::snapshot) with the name of the state machine, and the file of a
 //! snapshot. The name is empty if the members have no handle. Each record has a checksum, and the last one marks the end.
 //!
-//! Not here: the log of the new folder ([`crate::store::revival`]).
+//! Not here: the member whose snapshot is taken ([`super::backup_source`]), the log of the new folder ([`crate::store::revival`]).
 
 use std::io::{self, Read};
 
@@ -29,7 +29,7 @@ const MAGIC: &[u8; 8] = b"SQUALLBK";
 /// The length of a read. The name and the snapshot's header lie within the first one.
 const READ_BYTES: u64 = 1 << 20;
 
-/// The bytes of a backup, on their way from the leader.
+/// The bytes of a backup, on their way from a member.
 pub struct Backup<E: Env> {
     client: ClusterClient<E>,
     node: NodeId,
@@ -42,19 +42,18 @@ pub struct Backup<E: Env> {
 }
 
 impl<E: Env> ClusterClient<E> {
-    /// Begins a backup that has every command that was answered before this call. The leader takes a snapshot for it.
+    /// Begins a backup that has every command that was answered before this call. The leader takes a snapshot for it, or another
+    /// member if the leader cannot. The time limit counts only the time without progress.
     ///
     /// # Errors
     /// Those of [`Self::barrier`] and [`Self::snapshot`].
     pub async fn backup(&self) -> Result<Backup<E>, Failure> {
-        let node = self.status_of_leader(self.deadline()).await?.id;
-        self.snapshot(node).await?;
-        let status = self.status(node).await?;
+        let status = self.snapshot_for_backup().await?;
         let mut head = MAGIC.to_vec();
         put_record(status.machine.unwrap_or_default().as_bytes(), &mut head);
         Ok(Backup {
             client: self.clone(),
-            node,
+            node: status.id,
             last: status.snapshot,
             head: Some(head.into()),
             offset: 0,
@@ -108,7 +107,7 @@ pub struct Restored {
     pub machine: Option<String>,
 }
 
-/// The reason why a backup was not restored. No member can start in the folder, which must be emptied.
+/// The reason why a backup was not restored. No member can start in a folder that was written in part.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum RestoreFailure {

@@ -177,6 +177,8 @@ pub(super) struct View {
 pub(super) struct Hub {
     state: Mutex<HubState>,
     has_observers: AtomicBool,
+    /// True if a peer has proved the removal of this member.
+    is_removed: AtomicBool,
     /// Notified when the view has changed, and at the end.
     changed: Notify,
 }
@@ -184,7 +186,10 @@ pub(super) struct Hub {
 #[derive(Default)]
 struct HubState {
     view: View,
+    /// The reason why calls are refused, from the beginning of a shutdown.
     ended: Option<Failure>,
+    /// True once that shutdown is complete.
+    is_over: bool,
     observers: Vec<Weak<Mutex<Queue>>>,
 }
 
@@ -212,7 +217,7 @@ impl Hub {
         first: fn(View) -> Option<Event>,
     ) -> Observer {
         let state = &mut *lock(&self.state);
-        let (events, capacity, is_closed) = (VecDeque::from_iter(first(state.view)), capacity.max(1), state.ended.is_some());
+        let (events, capacity, is_closed) = (VecDeque::from_iter(first(state.view)), capacity.max(1), state.is_over);
         let observed = events.len() as u64;
         let queue =
             Arc::new(Mutex::new(Queue { filter, capacity, overflow, events, observed, dropped: 0, is_closed, reader: None }));
@@ -238,8 +243,16 @@ impl Hub {
         }
     }
 
-    /// Notes the end of the member. The first reason stays.
-    pub fn end(&self, why: Failure) {
+    pub fn is_removed(&self) -> bool {
+        self.is_removed.load(Ordering::Acquire)
+    }
+
+    pub fn note_removal(&self) {
+        self.is_removed.store(true, Ordering::Release);
+    }
+
+    /// Refuses all calls from now on. The first reason stays.
+    pub fn close(&self, why: Failure) {
         let state = &mut *lock(&self.state);
         if state.ended.is_some() {
             return;
@@ -248,10 +261,29 @@ impl Hub {
             state.view.leadership = Leadership { term: state.view.leadership.term, ..Leadership::default() };
             state.publish(&Event::Leadership(state.view.leadership));
         }
-        state.publish(&Event::Ended(why.clone()));
-        state.observers.drain(..).filter_map(|queue| queue.upgrade()).for_each(|queue| lock(&queue).close());
         state.ended = Some(why);
         self.changed.notify_waiters();
+    }
+
+    /// Closes, and tells the program that it may exit.
+    pub fn end(&self, why: Failure) {
+        self.close(why.clone());
+        let state = &mut *lock(&self.state);
+        state.publish(&Event::Ended(state.ended.clone().unwrap_or(why)));
+        state.observers.drain(..).filter_map(|queue| queue.upgrade()).for_each(|queue| lock(&queue).close());
+        state.is_over = true;
+        self.changed.notify_waiters();
+    }
+
+    /// Waits for [`Self::end`], and returns the reason.
+    pub async fn ended(&self) -> Failure {
+        loop {
+            let changed = self.changed.notified();
+            if lock(&self.state).is_over {
+                return self.view().err().unwrap_or(Failure::Stopped);
+            }
+            changed.await;
+        }
     }
 
     fn publish(&self, event: impl FnOnce() -> Event) {
@@ -260,6 +292,15 @@ impl Hub {
             state.publish(&event());
             self.has_observers.store(!state.observers.is_empty(), Ordering::Release);
         }
+    }
+}
+
+/// Ends a hub when it is dropped, because the future of a shutdown may be dropped, too.
+pub(super) struct Ending<'a>(pub &'a Hub);
+
+impl Drop for Ending<'_> {
+    fn drop(&mut self) {
+        self.0.end(Failure::Stopped);
     }
 }
 

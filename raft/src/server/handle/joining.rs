@@ -1,35 +1,83 @@
 //! Makes a running node a member, by changes that it sends to the leader.
 //!
-//! The node becomes a learner, catches up, and then gets its vote. That last change also removes members that had its address
-//! before: they are its own former lives. Each step looks at the members first, so a start goes on wherever an earlier one ended.
-//! Catching up is no change under way, so nodes that join at the same time do not take each other's place.
+//! The node becomes a learner, catches up, and then gets its vote. That last change also removes the members whose place it takes.
+//! Each step looks at the members first, so a start goes on wherever an earlier one ended. Catching up is no change under way, so
+//! nodes that join at the same time do not hinder each other.
+//!
+//! Not here: the choice of the members that leave ([`super::succession`]), the search for members that have moved ([`super::upkeep`]).
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{BuildError, Consistency, Raft, Replicated, Role};
-use crate::membership::Change;
+use thiserror::Error;
+
+use super::patience::{Patience, is_at_work};
+use super::succession::{Absent, Joiner, Occupant};
+use super::{BuildError, Consistency, Raft, Replicated, Role, nanos};
+use crate::membership::{Change, ChangeError};
 use crate::server::backoff::Backoff;
 use crate::server::cluster::Failure;
 use crate::server::env::Env;
-use crate::status::{Kind, Member};
+use crate::server::probe::member_at;
+use crate::status::{Kind, Member, Status};
+use crate::types::{LocalTime, Term};
 
 /// The shortest and the longest pause between two steps.
 const PAUSE_NS: (u64, u64) = (10_000_000, 300_000_000);
 
-/// Time limit for one step. A log line follows one that has reached it.
+/// Time limit for each call of a step, and the time between two log lines about a wait.
 const STEP: Duration = Duration::from_secs(5);
 
 /// The goal of a join.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Join<'a> {
-    pub list: &'a [String],
     pub role: Role,
+    /// The addresses of [`Builder::join`](super::Builder::join).
+    pub list: &'a [String],
     /// The number of voters that the cluster must have before the start returns.
     pub voters: usize,
     /// The longest time without progress.
     pub within_ns: u64,
-    /// A member that was heard so recently is not replaced.
+    /// The longest election timeout.
     pub silence: Duration,
+}
+
+/// The reason why a step has not reached the goal.
+#[derive(Debug, Error)]
+enum Wait {
+    #[error("nobody has added it")]
+    NotAdded,
+    #[error("it does not catch up; the members must be able to reach its address")]
+    Behind,
+    #[error("{} {} is silent; this node takes its place unless it returns soon", .0.kind, .0.id)]
+    Silent(Absent),
+    #[error("{0} has the address of this node, and still answers")]
+    AddressInUse(Member),
+    #[error("found {found} voters, expected {expected}, which are most of the list")]
+    Voters { found: usize, expected: usize },
+    #[error(
+        "{0}; a join needs a quorum, so start the missing members; if most of them are lost for ever, keep the folders that are \
+         left, and run `squallctl wal revive` on the newest one"
+    )]
+    NoQuorum(Failure),
+    #[error("{0}")]
+    Failed(Failure),
+}
+
+impl From<Failure> for Wait {
+    fn from(failure: Failure) -> Self {
+        Self::Failed(failure)
+    }
+}
+
+/// The facts that a join keeps from step to step.
+#[derive(Debug, Default)]
+struct Seen {
+    /// True if the leader has listed this node during this start.
+    was_member: bool,
+    /// A term, and a time at which its leader had answered and this node had caught up. Only later contacts prove that a member lives,
+    /// because a machine may have been stopped a moment ago, and a new leader counts everybody as heard.
+    caught_up: Option<(Term, LocalTime)>,
 }
 
 impl<M: Replicated, E: Env> Raft<M, E> {
@@ -37,71 +85,148 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     pub(super) async fn join(&self, join: Join<'_>) -> Result<(), BuildError> {
         let env = &self.inner.env;
         let mut pauses = Backoff::new(PAUSE_NS.0, PAUSE_NS.1, env.entropy());
-        let (mut reached, mut until) = (None, env.now().plus_ns(join.within_ns));
+        let (mut patience, mut seen, mut told_at) = (Patience::new(env.now(), join.within_ns), Seen::default(), env.now());
         loop {
-            let began = env.now();
-            let left = Duration::from_nanos(until.0.saturating_sub(began.0));
-            let why = match self.within(STEP.min(left).max(STEP / 5)).step(join).await {
-                Ok(None) => return Ok(()),
-                Ok(Some(why)) => why,
-                Err(Failure::Halted(halted)) => return Err(BuildError::Halted(halted)),
-                Err(Failure::Removed) => return Err(BuildError::Removed),
-                Err(refused @ Failure::Refused(_)) => return Err(BuildError::Join(refused.to_string())),
-                Err(failure) => failure.to_string(),
+            let hasty = self.within(Duration::from_nanos(patience.left_ns(env.now())).clamp(STEP / 5, STEP));
+            let (why, is_worth_waiting) = match hasty.step(join, &mut seen).await {
+                Ok(()) => return Ok(()),
+                Err(Wait::Failed(Failure::Halted(halted))) => return Err(BuildError::Halted(halted)),
+                Err(Wait::Failed(Failure::Removed)) => return Err(BuildError::Removed),
+                Err(Wait::Failed(refused @ Failure::Refused(_))) => return Err(BuildError::Join(refused.to_string())),
+                Err(why) => hasty.examine(why).await,
             };
-            let status = self.status();
+            let (status, now) = (self.status(), env.now());
             // A node that has caught up makes no progress by following the writes of clients.
-            let progress = Some((status.applied_index, status.snapshot_bytes_done));
-            if why == CATCHES_UP && std::mem::replace(&mut reached, progress) != progress {
-                until = env.now().plus_ns(join.within_ns);
-            } else if env.now() >= until {
-                return Err(BuildError::Join(format!(
-                    "node {} has not joined cluster {} in time: {why}",
-                    status.id, status.cluster
-                )));
+            if matches!(why, Wait::Behind | Wait::NotAdded) {
+                patience.reach(now, (status.applied_index, status.snapshot_bytes_done));
             }
-            if env.now().0.saturating_sub(began.0) >= super::nanos(STEP) {
+            if is_worth_waiting {
+                patience.work(now);
+            }
+            if patience.left_ns(now) == 0 {
+                let Status { id, cluster, .. } = status;
+                return Err(BuildError::Join(format!("node {id} has not joined cluster {cluster} in time: {why}")));
+            }
+            if now >= told_at.plus_ns(nanos(STEP)) {
                 tracing::info!(target: "squall", node = status.id.0, "still joins: {why}; {status}");
+                told_at = now;
             }
-            env.sleep_until(env.now().plus_ns(pauses.next_delay_ns())).await;
+            self.inner.pause(pauses.next_delay_ns()).await;
         }
     }
 
-    /// Takes the next steps. Returns the reason why it must wait, or `None` at the goal.
-    async fn step(&self, join: Join<'_>) -> Result<Option<String>, Failure> {
-        let (me, address, client) = (self.id(), self.address(), self.client()?);
-        if join.role == Role::Added && self.status().member(me).is_none() {
-            return Ok(Some("nobody has added it".to_owned()));
-        }
-        if join.role != Role::Added && client.members().await?.iter().all(|member| member.id != me) {
-            client.change(Change::default().learner(me).at(me, address)).await?;
-        }
-        match self.read_with(Consistency::Linearizable, |_| ()).await {
-            Err(Failure::OutOfTime(_)) => return Ok(Some(CATCHES_UP.to_owned())),
-            result => result?,
-        }
-        if join.role == Role::Added {
-            return Ok(None);
-        }
-        let members = client.members().await?;
-        let mut change = Change::default();
-        for old in members.iter().filter(|member| member.id != me && member.address.as_deref() == Some(address)) {
-            if old.last_contact.is_none_or(|span| span < join.silence) {
-                return Ok(Some(format!("member {} has the address {address}, too, and still answers", old.id)));
+    /// Finds the cause of a wait, and whether that is work which ends by itself.
+    async fn examine(&self, why: Wait) -> (Wait, bool) {
+        match why {
+            Wait::Silent(_) => (why, true),
+            Wait::Behind => {
+                // The state machine is away from the node while it decodes a state or applies commands.
+                let is_away = self.inner.running().is_ok_and(|shared| shared.look(|node| node.applier().is_none()));
+                (why, is_away || is_at_work(&self.status()))
             }
-            tracing::info!(target: "squall", node = me.0, "takes the place of member {}, which had the address {address}", old.id);
-            change = change.without(old.id);
+            // A leader applies nothing while it encodes its state.
+            Wait::Failed(failure @ (Failure::OutOfTime(_) | Failure::Unknown(_) | Failure::NoMember(_))) => {
+                match self.client.presumed_leader().await {
+                    Some(leader) => (Wait::Failed(failure), is_at_work(&leader)),
+                    None => (Wait::NoQuorum(failure), false),
+                }
+            }
+            _ => (why, false),
         }
-        let votes = |member: &&Member| member.kind != Kind::Learner;
-        if join.role == Role::Voter && members.iter().filter(votes).all(|member| member.id != me) {
-            change = change.voter(me);
+    }
+
+    /// Takes the next steps.
+    async fn step(&self, join: Join<'_>, seen: &mut Seen) -> Result<(), Wait> {
+        let (me, client) = (self.id(), self.client()?);
+        if join.role == Role::Added {
+            self.status().member(me).ok_or(Wait::NotAdded)?;
+            return self.catch_up_with_leader().await;
         }
-        if change != Change::default() || !self.inner.is_address_in_log() {
-            client.change(change.at(me, address)).await?;
+        if client.members().await?.iter().all(|member| member.id != me) {
+            if seen.was_member {
+                return Err(Failure::Removed.into());
+            }
+            client.change(Change::default().learner(me).at(me, self.address())).await?;
         }
-        let voters = client.members().await?.iter().filter(votes).count();
-        Ok((voters < join.voters).then(|| format!("found {voters} voters, expected {}, which are most of the list", join.voters)))
+        seen.was_member = true;
+        self.catch_up_with_leader().await?;
+        self.take_place(join, seen).await?;
+        let found = voters_among(&client.members().await?);
+        if found < join.voters { Err(Wait::Voters { found, expected: join.voters }) } else { Ok(()) }
+    }
+
+    async fn catch_up_with_leader(&self) -> Result<(), Wait> {
+        match self.read_with(Consistency::Linearizable, |_| ()).await {
+            Err(Failure::OutOfTime(_)) => Err(Wait::Behind),
+            result => Ok(result?),
+        }
+    }
+
+    /// Gives the node its role and its address, and removes the members that it succeeds, all in one change.
+    async fn take_place(&self, join: Join<'_>, seen: &mut Seen) -> Result<(), Wait> {
+        let (me, client) = (self.id(), self.client()?);
+        let members = client.configuration(client.deadline()).await?;
+        if members.is_joint() {
+            return Err(Failure::Change(ChangeError::UnderWay).into());
+        }
+        let (leader, absent) = self.find_absent(join, seen).await?;
+        let gets_vote = join.role == Role::Voter && !members.is_voter(me);
+        let is_missed = |member: &Absent| member.kind != Kind::Learner && member.silent_for >= join.silence;
+        let has_full_list = gets_vote && absent.iter().any(is_missed) && self.is_full(join.list, &leader).await;
+        let leaving = Joiner { gets_vote, has_full_list, silence: join.silence }.succeeds(&absent).map_err(Wait::Silent)?;
+        if !gets_vote && leaving.is_empty() && members.address(me) == Some(self.address()) {
+            return Ok(());
+        }
+        // An earlier attempt may still give this node its vote. It must not remove a second voter then.
+        let change = leaving.iter().copied().fold(Change::default().only_if(members).at(me, self.address()), Change::without);
+        client.change(if gets_vote { change.voter(me) } else { change }).await?;
+        for old in leaving.iter().filter_map(|id| leader.member(*id)) {
+            tracing::info!(target: "squall", node = me.0, "has taken the place of {old}, which was silent");
+        }
+        Ok(())
+    }
+
+    /// The status of the leader, and the other members that it misses.
+    async fn find_absent(&self, join: Join<'_>, seen: &mut Seen) -> Result<(Status, Vec<Absent>), Wait> {
+        let (env, asked_at) = (self.env(), self.env().now());
+        let leader = self.client.status_of_leader(self.client.deadline()).await?;
+        seen.caught_up.take_if(|(term, _)| *term != leader.term);
+        let (_, since) = *seen.caught_up.get_or_insert((leader.term, env.now()));
+        let recently = Duration::from_nanos(asked_at.0.saturating_sub(since.0)).min(join.silence);
+        let mut absent = Vec::new();
+        for member in leader.members.iter().filter(|member| member.id != self.id()) {
+            let is_here = member.address.as_deref() == Some(self.address());
+            let Some(silent_for) = member.last_contact.filter(|span| *span >= recently) else {
+                if is_here {
+                    return Err(Wait::AddressInUse(member.clone()));
+                }
+                continue;
+            };
+            let at_its_address = match &member.address {
+                _ if is_here => Occupant::Joiner,
+                Some(address) if silent_for >= join.silence => match member_at(env, address, Some(leader.cluster)).await {
+                    Ok(found) if found.id == self.id() => Occupant::Joiner,
+                    Ok(found) if found.id == member.id && found.halted.is_none() => Occupant::Itself,
+                    _ => Occupant::Neither,
+                },
+                _ => Occupant::Neither,
+            };
+            absent.push(Absent { id: member.id, kind: member.kind, silent_for, at_its_address });
+        }
+        Ok((leader, absent))
+    }
+
+    /// See [`Joiner::has_full_list`]. A name with several addresses counts once, because it may omit a member that restarts.
+    async fn is_full(&self, list: &[String], leader: &Status) -> bool {
+        let mut found = BTreeSet::new();
+        for address in list {
+            let Ok(status) = member_at(self.env(), address, Some(leader.cluster)).await else { return false };
+            found.insert(status.id);
+        }
+        found.len() >= voters_among(&leader.members)
     }
 }
 
-const CATCHES_UP: &str = "it does not catch up; the members must be able to reach its address";
+fn voters_among(members: &[Member]) -> usize {
+    members.iter().filter(|member| member.kind != Kind::Learner).count()
+}

@@ -5,8 +5,10 @@
 //!
 //! Read next: `machine` has the traits and `typed` adapts them, `builder` and `starting` begin a member, `finding` and `joining` bring it into its
 //! cluster, and `record` remembers that. `reading` serves reads, `events` tells what happens, and `upkeep` keeps addresses right.
+//! `succession` chooses the member that a new one replaces, and `removal` tells that member.
 
 mod backup;
+mod backup_source;
 mod builder;
 mod census;
 mod encoding;
@@ -18,10 +20,13 @@ mod joining;
 mod machine;
 #[cfg(feature = "metrics")]
 mod metrics;
+mod patience;
 mod reading;
 mod record;
+mod removal;
 mod rivals;
 mod starting;
+mod succession;
 mod survey;
 mod type_name;
 mod typed;
@@ -36,7 +41,7 @@ use std::time::Duration;
 pub use self::backup::revive_record;
 pub use self::backup::{Backup, RestoreFailure, Restored, restore};
 pub use self::builder::{BuildError, Builder};
-use self::events::Hub;
+use self::events::{Ending, Hub};
 pub use self::events::{Event, Leadership, Leaderships, Observer, Overflow};
 pub use self::machine::{Machine, Raw, Replicated};
 pub use self::reading::Consistency;
@@ -114,6 +119,7 @@ impl<M: Replicated, E: Env> Drop for Owner<M, E> {
     fn drop(&mut self) {
         self.upkeep.abort();
         drop(self.inner.take_server(Failure::Stopped));
+        self.inner.hub.end(Failure::Stopped);
         self.inner.client.close();
     }
 }
@@ -169,9 +175,9 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     }
 
     /// Waits until the member has ended, and returns why: [`Failure::Stopped`], [`Failure::Removed`] or [`Failure::Halted`]. It has
-    /// no time limit. A service should exit then.
+    /// no time limit. A service should exit then: a shutdown is complete, so a leader has handed over.
     pub async fn ended(&self) -> Failure {
-        self.inner.hub.until(|_| None::<()>).await.err().unwrap_or(Failure::Stopped)
+        self.inner.hub.ended().await
     }
 
     /// This member's client of the whole cluster, which can also ask and order other members.
@@ -354,7 +360,8 @@ impl<M: Replicated, E: Env> Inner<M, E> {
     }
 
     fn status(&self) -> Status {
-        lock(&self.server).as_ref().map_or_else(|| lock(&self.last).0.clone(), Server::status)
+        let status = lock(&self.server).as_ref().map_or_else(|| lock(&self.last).0.clone(), Server::status);
+        Status { is_removed: status.is_removed || self.hub.is_removed(), ..status }
     }
 
     fn stats(&self) -> Stats {
@@ -380,7 +387,7 @@ impl<M: Replicated, E: Env> Inner<M, E> {
 
     /// Ends the member for its callers, and returns its server if that still runs.
     fn take_server(&self, why: Failure) -> Option<Server<M::Inner, E>> {
-        self.hub.end(why);
+        self.hub.close(why);
         let server = &mut *lock(&self.server);
         *lock(&self.last) =
             server.as_ref().map(|server| (Status { role: None, leader: None, ..server.status() }, server.stats()))?;
@@ -389,6 +396,7 @@ impl<M: Replicated, E: Env> Inner<M, E> {
 
     async fn stop(&self, why: Failure) {
         let _stopping = self.stopping.lock().await;
+        let _ending = Ending(&self.hub);
         if let Some(server) = self.take_server(why) {
             server.shutdown().await;
         }

@@ -2,6 +2,8 @@
 //!
 //! A member that has moved tells its address in each handshake, and writes it into the log as soon as there is a leader. If all
 //! members have moved, none can dial another. The list of the builder or the file `peers` then gives the first contacts.
+//!
+//! Not here: the proof of a removal ([`super::removal`]).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,13 +16,18 @@ use crate::server::cluster::Failure;
 use crate::server::env::Env;
 use crate::server::files::PeersFile;
 use crate::server::probe::member_at;
+use crate::server::work_thread::WorkThread;
 use crate::status::{Breaker, Status};
+use crate::types::NodeId;
 
 /// The time between two looks at the member's status.
 const LOOK_NS: u64 = 100_000_000;
 
 /// The time between two rounds of the slower work.
 const ROUND_NS: u64 = 1_000_000_000;
+
+/// A member asks around if its leader has been silent for so long.
+const SILENCE_NS: u64 = 3_000_000_000;
 
 /// The settings of this work.
 pub(super) struct Upkeep {
@@ -34,7 +41,7 @@ impl Upkeep {
     /// Works until the task is aborted.
     pub async fn run<M: Replicated, E: Env>(mut self, inner: Arc<Inner<M, E>>) {
         let file = self.file.take();
-        tokio::join!(biased; self.follow(&inner), self.keep_addresses(&inner, file), self.take_snapshots(&inner));
+        tokio::join!(biased; self.follow(&inner), self.keep_in_touch(&inner), keep_file(&inner, file), self.take_snapshots(&inner));
     }
 
     /// Tells the member's own client the members, and notices a removal.
@@ -44,52 +51,50 @@ impl Upkeep {
             if status.halted.is_some() {
                 return inner.client.forget(inner.id);
             }
-            inner.client.follow(&status);
-            if status.is_removed && self.stops_when_removed {
+            if !inner.hub.is_removed() {
+                inner.client.follow(&status);
+            }
+            // A node that joins may pass through its own removal after an earlier attempt.
+            if status.is_removed && inner.has_joined() && self.stops_when_removed {
                 inner.stop(Failure::Removed).await;
             }
             inner.pause(LOOK_NS).await;
         }
     }
 
-    async fn keep_addresses<M: Replicated, E: Env>(&self, inner: &Inner<M, E>, mut file: Option<PeersFile>) {
+    async fn keep_in_touch<M: Replicated, E: Env>(&self, inner: &Inner<M, E>) {
         loop {
             let status = inner.status();
-            if status.role.is_some() {
-                match file.as_mut().map(|file| file.exchange(&status)) {
-                    Some(Ok(edited)) => edited.iter().for_each(|(node, address)| inner.hear_address(*node, address)),
-                    Some(Err(why)) => tracing::warn!(target: "squall", node = inner.id.0, "{why}"),
-                    None => {}
-                }
-                if status.leader.is_none() {
-                    self.look_for_members(inner, &status).await;
-                } else if status.member(inner.id).is_some() && !inner.is_address_in_log() && inner.has_joined() {
-                    // The next round tries again.
-                    drop(inner.client.change(Change::default().at(inner.id, &inner.address)).await);
-                }
+            if status.role.is_none() {
+                inner.pause(LOOK_NS).await;
+                continue;
             }
-            inner.pause(if status.role.is_some() { ROUND_NS } else { LOOK_NS }).await;
+            if !hears_leader(&status) {
+                self.look_for_members(inner, &status).await;
+            } else if status.member(inner.id).is_some() && !inner.is_address_in_log() && inner.has_joined() {
+                // The next round tries again.
+                drop(inner.client.change(Change::default().at(inner.id, &inner.address)).await);
+            }
+            inner.pause(ROUND_NS).await;
         }
     }
 
-    /// Asks the list and the known members where the members are that this one cannot reach.
+    /// Asks the list and the known members where the others are, and whether this one is still a member.
     async fn look_for_members<M: Replicated, E: Env>(&self, inner: &Inner<M, E>, own: &Status) {
-        let is_reached = |by: &Status, id| by.member(id).is_some_and(|member| member.breaker == Some(Breaker::Closed));
-        let reached = own.members.iter().filter(|member| is_reached(own, member.id)).filter_map(|member| member.address.as_ref());
-        if own.members.iter().all(|member| member.id == own.id || is_reached(own, member.id)) {
-            return;
-        }
-        for address in
-            BTreeSet::from_iter(self.list.iter().chain(reached)).into_iter().filter(|address| **address != inner.address)
-        {
+        let known = own.members.iter().filter_map(|member| member.address.as_ref());
+        let addresses = BTreeSet::from_iter(self.list.iter().chain(known).filter(|address| **address != inner.address));
+        for address in addresses {
             let Ok(theirs) = member_at(&inner.env, address, Some(own.cluster)).await else { continue };
-            for member in theirs.members.iter().filter(|member| !is_reached(own, member.id)) {
-                let known = if member.id == theirs.id {
-                    Some(address)
-                } else {
-                    member.address.as_ref().filter(|_| is_reached(&theirs, member.id))
-                };
-                known.into_iter().for_each(|address| inner.hear_address(member.id, address));
+            if theirs.id == own.id {
+                continue;
+            }
+            inner.ask_about_removal(&theirs, address).await;
+            for (member, address) in working_addresses(&theirs, address).filter(|(id, _)| *id != own.id && !reaches(own, *id)) {
+                inner.hear_address(member, address);
+            }
+            // The log of a node that is no member does not lead its client to the leader.
+            if !inner.has_joined() || own.is_removed {
+                working_addresses(&theirs, address).for_each(|(member, address)| inner.client.know(member, address));
             }
         }
     }
@@ -105,4 +110,38 @@ impl Upkeep {
             }
         }
     }
+}
+
+/// Keeps the file `peers` up to date, and takes over an operator's edits. It has its own thread, because the disk may stall.
+async fn keep_file<M: Replicated, E: Env>(inner: &Inner<M, E>, file: Option<PeersFile>) {
+    let (Some(mut file), thread) = (file, WorkThread::default()) else { return };
+    while inner.hub.until(|view| view.is_running.then_some(())).await.is_ok() {
+        let status = inner.status();
+        let Some((edited, back)) = thread.run(move || (file.exchange(&status), file)).await else { return };
+        match edited {
+            Ok(edited) => edited.iter().for_each(|(node, address)| inner.hear_address(*node, address)),
+            Err(why) => tracing::warn!(target: "squall", node = inner.id.0, "{why}"),
+        }
+        file = back;
+        inner.pause(ROUND_NS).await;
+    }
+}
+
+/// A member without a vote never campaigns, so it may still name a leader that is long gone.
+fn hears_leader(status: &Status) -> bool {
+    let contact = status.leader.and_then(|leader| status.member(leader)?.last_contact);
+    status.is_leader() || contact.is_some_and(|span| nanos(span) < SILENCE_NS)
+}
+
+fn reaches(status: &Status, id: NodeId) -> bool {
+    status.member(id).is_some_and(|member| member.breaker == Some(Breaker::Closed))
+}
+
+/// The addresses of a member that has answered at `asked`, and of those that it reaches.
+fn working_addresses<'a>(status: &'a Status, asked: &'a str) -> impl Iterator<Item = (NodeId, &'a str)> {
+    status.members.iter().filter(|member| member.id == status.id || reaches(status, member.id)).filter_map(move |member| {
+        // `asked` may be a load balancer, but only a handle knows its own address.
+        let is_server = member.id == status.id && status.machine.is_none();
+        Some((member.id, if is_server { asked } else { member.address.as_deref()? }))
+    })
 }

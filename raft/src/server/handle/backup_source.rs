@@ -1,0 +1,152 @@
+//! Gets a snapshot for a backup: from the leader, or else from another member that has applied as much.
+//!
+//! A member refuses a snapshot during an upgrade, and if its state cannot be decoded again. Older releases do not check a large
+//! state. So they are asked last, and not at all if another member may have found the state unreadable.
+//!
+//! Not here: the bytes of a backup ([`super::backup`]).
+
+use std::time::Duration;
+
+use super::patience::{Patience, is_at_work};
+use crate::node::request::Refused;
+use crate::server::cluster::{ClusterClient, Failure};
+use crate::server::env::Env;
+use crate::status::{Kind, ProblemKind, Status};
+use crate::types::{LogIndex, NodeId};
+
+/// The time between two looks at a member's progress.
+const LOOK_NS: u64 = 100_000_000;
+
+const NO_SNAPSHOT: Failure = Failure::Refused(Refused::NoSnapshot);
+
+impl<E: Env> ClusterClient<E> {
+    /// The status of a member whose snapshot has every command that was answered before this call.
+    pub(super) async fn snapshot_for_backup(&self) -> Result<Status, Failure> {
+        let leader = self.leader_after_its_work().await?;
+        let mut members = Vec::from_iter(leader.members.iter().filter(|member| member.kind != Kind::Witness));
+        members.sort_by_key(|member| (member.id != leader.id, member.lag));
+        let (mut first_failure, mut unchecked, mut is_in_doubt) = (None, Vec::new(), false);
+        for member in members {
+            let status = if member.id == leader.id { Ok(leader.clone()) } else { self.status(member.id).await };
+            let Some(status) = status.ok().filter(|status| status.role.is_some()) else { continue };
+            if !checks_snapshots(&status) {
+                unchecked.push(member.id);
+                continue;
+            }
+            match self.snapshot_including(member.id, leader.applied_index).await {
+                Ok(status) => return Ok(status),
+                Err(failure) => {
+                    is_in_doubt |= may_be_unreadable(&status, &failure);
+                    first_failure.get_or_insert(failure);
+                }
+            }
+        }
+        for node in unchecked.into_iter().filter(|_| !is_in_doubt) {
+            match self.snapshot_including(node, leader.applied_index).await {
+                Ok(status) => return Ok(status),
+                Err(failure) => first_failure.get_or_insert(failure),
+            };
+        }
+        Err(first_failure.unwrap_or(NO_SNAPSHOT))
+    }
+
+    /// The status of the leader after a barrier, which has to wait while the leader encodes an earlier snapshot.
+    async fn leader_after_its_work(&self) -> Result<Status, Failure> {
+        let mut patience = self.patience();
+        loop {
+            let failure = match self.status_of_leader(self.deadline()).await {
+                Err(failure @ Failure::OutOfTime(_)) => failure,
+                result => return result,
+            };
+            if let Some(leader) = self.presumed_leader().await {
+                // Its work may have ended a moment ago, so the first sight of a leader counts as progress.
+                patience.reach(self.env().now(), ());
+                if is_at_work(&leader) {
+                    patience.work(self.env().now());
+                }
+            }
+            if patience.left_ns(self.env().now()) == 0 {
+                return Err(failure);
+            }
+        }
+    }
+
+    /// Lets a member take a snapshot that includes an entry, and returns its status afterwards.
+    async fn snapshot_including(&self, node: NodeId, index: LogIndex) -> Result<Status, Failure> {
+        let take = async {
+            self.status_when(node, |status| status.applied_index >= index).await;
+            self.within(Duration::MAX).snapshot(node).await?;
+            let status = self.status_when(node, |_| true).await;
+            if status.snapshot.index >= index { Ok(status) } else { Err(NO_SNAPSHOT) }
+        };
+        tokio::select! {
+            biased;
+            taken = take => taken,
+            failure = self.stalled(node, index) => Err(failure),
+        }
+    }
+
+    /// Waits until a member's status meets a condition. The caller sets the deadline.
+    async fn status_when(&self, node: NodeId, is_met: impl Fn(&Status) -> bool) -> Status {
+        loop {
+            match self.status(node).await {
+                Ok(status) if is_met(&status) => return status,
+                _ => self.env().sleep_until(self.env().now().plus_ns(LOOK_NS)).await,
+            }
+        }
+    }
+
+    /// Waits until a member has made no progress towards that snapshot for the time limit.
+    async fn stalled(&self, node: NodeId, index: LogIndex) -> Failure {
+        let (env, mut patience) = (self.env(), self.patience());
+        loop {
+            env.sleep_until(env.now().plus_ns(LOOK_NS)).await;
+            let status = self.status(node).await;
+            if let Some(status) = status.as_ref().ok().filter(|status| status.role.is_some()) {
+                patience.reach(env.now(), (status.applied_index.min(index), status.snapshot_bytes_done));
+                // A member that has applied the entry works on the request, though older releases show nothing of that.
+                if status.snapshot_bytes_done.is_some() || status.applied_index >= index {
+                    patience.work(env.now());
+                }
+            }
+            if patience.left_ns(env.now()) == 0 {
+                let idle = |status| {
+                    Failure::Address(format!("found no progress in time, expected a snapshot up to entry {index}; {status}"))
+                };
+                return status.map_or_else(|failure| failure, idle);
+            }
+        }
+    }
+
+    fn patience<T: PartialEq>(&self) -> Patience<T> {
+        let (until, now) = (self.deadline(), self.env().now());
+        Patience::new(now, until.0.saturating_sub(now.0))
+    }
+}
+
+/// The releases that decode each snapshot are those whose handles tell the number of their start.
+const fn checks_snapshots(status: &Status) -> bool {
+    status.start.is_some()
+}
+
+/// Returns whether the state itself may be the reason why a member with this status has taken no snapshot.
+fn may_be_unreadable(status: &Status, failure: &Failure) -> bool {
+    let waits_for_upgrade = status.version > status.cluster_version;
+    status.problems.iter().any(|problem| problem.kind == ProblemKind::Snapshot) || *failure == NO_SNAPSHOT && !waits_for_upgrade
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::status::Problem;
+
+    #[test]
+    fn only_an_upgrade_explains_a_refusal() {
+        let mut status = Status { version: Some(2), cluster_version: Some(2), ..Status::default() };
+        assert!(may_be_unreadable(&status, &NO_SNAPSHOT));
+        status.cluster_version = Some(1);
+        assert!(!may_be_unreadable(&status, &NO_SNAPSHOT));
+        status.problems.push(Problem { kind: ProblemKind::Snapshot, text: String::new() });
+        assert!(may_be_unreadable(&status, &NO_SNAPSHOT));
+    }
+}
