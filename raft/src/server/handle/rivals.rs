@@ -91,7 +91,7 @@ pub(super) fn members_among<'a>(own: &'a Status, seen: &'a [Sighting]) -> impl I
         let card = seen.card.as_ref().ok().filter(|card| card.node != own.id && card.cluster == Some(own.cluster))?;
         let is_kin = seen.status().map_or_else(|_| own.member(card.node).is_some(), |theirs| bond::are_kin(own, theirs));
         // A plain server tells no address.
-        let address = card.address().or_else(|| card.told.start.is_none().then_some(&*seen.address))?;
+        let address = card.address().or_else(|| seen.status().is_ok_and(bond::is_working).then_some(&*seen.address))?;
         is_kin.then_some((card.node, address))
     })
 }
