@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use thiserror::Error;
 
-use super::health::Health;
 use super::type_name::name_of;
 use super::typed::Typed;
 use super::{Machine, Raft, Raw, Replicated, Role, nanos};
@@ -107,7 +106,6 @@ pub(super) struct Settings {
     pub has_own_schedule: bool,
     pub stops_when_removed: bool,
     pub adopts: Option<(Config, BTreeMap<NodeId, String>)>,
-    pub health: Health,
     pub config: Tune<Config>,
     pub limits: Tune<Limits>,
 }
@@ -176,7 +174,6 @@ impl<M: Replicated> Builder<M> {
             has_own_schedule: false,
             stops_when_removed: true,
             adopts: None,
-            health: Health::default(),
             config: Vec::new(),
             limits: Vec::new(),
         };

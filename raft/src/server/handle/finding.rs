@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use super::builder::Settings;
 use super::census::{Census, uncounted};
+use super::patience::is_at_work;
 use super::record::{self, Record};
 use super::{BuildError, rivals};
 use crate::membership::Configuration;
@@ -230,7 +231,7 @@ impl<E: Env> Search<'_, E> {
         // A folder that took the id of a cluster without a quorum would stand in the way of that cluster's revival.
         let client = ClusterClient::of_sightings(self.env, seen).map_err(wait)?;
         // A leader applies no barrier while it encodes its state. The join waits for that.
-        let is_busy = answers.iter().any(|(_, status)| status.is_leader() && status.snapshot_bytes_done.is_some());
+        let is_busy = answers.iter().any(|(_, status)| status.is_leader() && is_at_work(status));
         if !is_busy && let Err(failure) = client.within(QUORUM).barrier().await {
             return Err(wait(format!(
                 "cluster {} cannot take a member: {failure}; start its other members, or if most of them are lost for ever, run \

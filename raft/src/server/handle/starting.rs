@@ -35,6 +35,7 @@ use crate::server::probe::Card;
 use crate::server::responder::Responder;
 use crate::server::shared_node::SharedNode;
 use crate::server::status::Profile;
+use crate::server::stores::move_restored;
 use crate::server::tap::Tap;
 use crate::server::wire::{Introduction, MEMBERS_MAX};
 use crate::server::{Server, ServerConfig, listen_at};
@@ -59,7 +60,7 @@ impl<M: Replicated> Builder<M> {
     pub async fn start(self) -> Result<Raft<M>, BuildError> {
         let Self { machine, tap, parts, mut settings } = self;
         settings.check()?;
-        let Parts { place, network, log, snapshots, .. } = parts;
+        let Parts { place, network, mut log, mut snapshots, .. } = parts;
         let (mut native, boot, file) = match place {
             Place::Memory(disk) => (Native::in_memory(disk.clone()), disk.next_boot(), None),
             Place::Folder(path) if path.as_os_str().is_empty() => {
@@ -67,7 +68,8 @@ impl<M: Replicated> Builder<M> {
             }
             Place::Folder(path) => {
                 check_finished(&path)?;
-                let Folder { boot, files } = Folder::open(&path).map_err(|error| BuildError::Folder(error.to_string()))?;
+                let folder = Folder::open(&path).map_err(|error| BuildError::Folder(error.to_string()))?;
+                let Folder { boot, files } = move_restored(folder, &mut log, &mut snapshots).await.map_err(BuildError::Folder)?;
                 let path = std::path::absolute(&path).unwrap_or(path);
                 (Native::new(files), boot, Some(PeersFile::open(&path).map_err(BuildError::Folder)?))
             }
@@ -88,7 +90,6 @@ impl<M: Replicated> Builder<M> {
             Some(tls) => {
                 settings.is_loopback_only = false;
                 settings.name.get_or_insert_with(|| tls.name().to_owned());
-                settings.health.tls = Some(tls.clone());
                 tls.over(network)
             }
             None => network,
@@ -279,7 +280,7 @@ fn join_within_ns(settings: &Settings) -> u64 {
 async fn start<M: Replicated, E: Env>(
     env: E,
     boot: BootNumber,
-    mut settings: Settings,
+    settings: Settings,
     file: Option<PeersFile>,
     machine: M::Inner,
     tap: Option<Box<dyn Tap<M::Inner>>>,
@@ -342,9 +343,9 @@ async fn start<M: Replicated, E: Env>(
     edited.for_each(|(node, address)| inner.hear_address(node, &address));
     let Settings { snapshot_interval, stops_when_removed, role, .. } = settings;
     let upkeep = Upkeep { list: settings.list.clone(), file, snapshot_interval, stops_when_removed };
-    let (health, list, member) = (std::mem::take(&mut settings.health), settings.list.clone(), Arc::clone(&inner));
+    let (list, member) = (settings.list.clone(), Arc::clone(&inner));
     let upkeep = async move {
-        tokio::join!(biased; upkeep.run(Arc::clone(&member)), health.watch(&member), rivals::watch(&member, &list));
+        tokio::join!(biased; upkeep.run(Arc::clone(&member)), health::watch(&member), rivals::watch(&member, &list));
     };
     let owner = Owner { upkeep: env.spawn(upkeep), inner: Arc::clone(&inner) };
     let raft = Raft { client: inner.client.clone(), inner, _owner: Some(Arc::new(Mutex::new(owner))) };
@@ -361,13 +362,13 @@ async fn start<M: Replicated, E: Env>(
         return Err(BuildError::Contradiction(objection));
     }
     rivals::members_among(&status, &seen).for_each(|(node, address)| raft.inner.hear_address(node, address));
+    let beside = Raft { _owner: None, ..raft.clone() };
+    survey::begin(beside.clone()).await;
     if !raft.inner.has_joined() {
         raft.join(Join { list: &settings.list, role, voters, within_ns: join_within_ns(&settings), silence }).await?;
         record::note_joined(&env).await?;
         raft.inner.has_joined.store(true, Ordering::Release);
     }
-    let beside = Raft { _owner: None, ..raft.clone() };
-    survey::begin(beside.clone()).await;
     env.spawn(health::tend(beside));
     tracing::info!(target: "squall", node = id.0, "serves cluster {} at {}", record.cluster, raft.address());
     Ok(raft)

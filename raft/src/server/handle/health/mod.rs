@@ -86,15 +86,3 @@ impl Lags {
         (!lines.is_empty()).then(|| lines.join("; "))
     }
 }
-
-#[derive(Default)]
-pub(super) struct Health {
-    #[cfg(feature = "tls")]
-    pub tls: Option<crate::server::network::Tls>,
-}
-
-impl Health {
-    pub async fn watch<M: Replicated, E: Env>(self, inner: &Inner<M, E>) {
-        watch(inner).await;
-    }
-}
