@@ -1,7 +1,6 @@
 //! A fast 64-bit digest: prefix hashes of logs and digests of state machines.
 //!
-//! It detects accidental differences, not attacks. Both sides of a comparison run the same build, so the digest may
-//! change between versions.
+//! It detects accidental differences, not attacks. Snapshots hold digests and members compare them, so it never changes.
 //! Read next: [`crate::log_view`].
 
 use crate::hash_encoding::{HashEncode, Sink, tagged_pair_with};
@@ -75,6 +74,17 @@ impl Digest {
     fn pair(&mut self, pair: u128) {
         let wide = u128::from(self.0 ^ low(pair)) * u128::from(low(pair >> 64) ^ MULTIPLIER);
         self.0 = (low(wide) ^ low(wide >> 64)).wrapping_add(self.0.rotate_left(23));
+    }
+
+    /// A string of 48 bytes that begins with `head`, and has the same effect on this digest as `value`.
+    pub(crate) fn stand_in(self, head: &[u8; 32], value: &[u8]) -> Vec<u8> {
+        let (mut goal, mut begun) = (self, self);
+        goal.bytes(value);
+        begun.u64(48);
+        head.as_chunks().0.iter().for_each(|pair| begun.pair(u128::from_le_bytes(*pair)));
+        // The second word makes the factor of the last pair 1, so the first word can be solved for.
+        let first = begun.0 ^ goal.0.wrapping_sub(begun.0.rotate_left(23));
+        [&head[..], &first.to_le_bytes(), &(MULTIPLIER ^ 1).to_le_bytes()].concat()
     }
 
     /// Takes a long string in four independent lanes. Within a lane, each multiplication waits for the one before it.

@@ -1,6 +1,9 @@
 //! Client sessions: the commands that took effect, and their answers.
 //!
 //! Everything here is replicated state: it depends on the log alone, never on a clock.
+//!
+//! Cached answers are bounded in bytes. A dropped answer leaves a short *stand-in* with the same digest. So dropping changes neither
+//! which commands take effect nor any digest, and members of a release without the bound stay in agreement.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -13,12 +16,21 @@ use crate::hash_encoding::Sink;
 use crate::limit::{Bound, Limit};
 use crate::types::{LogIndex, SessionId};
 
+/// The most bytes of all answers that are longer than a stand-in. The newest answer stays at any length.
+const LONG_BYTES_MAX: usize = 32 << 20;
+
+/// The beginning of a stand-in. A typed client reads it as an answer that is missing, should an older member send it.
+const GONE: &[u8; 32] = b"\x01its answer is no longer cached ";
+const STAND_IN_BYTES: usize = 48;
+
 /// All open sessions.
 #[derive(Clone, Debug)]
 pub struct Sessions {
     pub(super) open: BTreeMap<SessionId, Session>,
     sessions_max: usize,
     answers_max: usize,
+    /// The bytes of all answers that are longer than a stand-in.
+    long_bytes: usize,
     bound: Bound,
     /// The limit that began to bind, until it is taken.
     began: Option<Limit>,
@@ -67,6 +79,7 @@ impl Sessions {
             open: BTreeMap::new(),
             sessions_max: limits.sessions_max as usize,
             answers_max: limits.session_answers_max as usize,
+            long_bytes: 0,
             bound: Bound::default(),
             began: None,
             expired: 0,
@@ -103,6 +116,7 @@ impl Sessions {
     fn close(&mut self, ends: impl Fn(SessionId, LogIndex) -> bool) {
         for (_, session) in self.open.extract_if(.., |id, session| ends(*id, session.last_used)) {
             self.digest ^= session.answers.iter().fold(session.window, |digests, cached| digests ^ cached.digest);
+            self.long_bytes -= session.long_bytes();
         }
     }
 
@@ -141,19 +155,20 @@ impl Sessions {
             return Admission::Expired;
         };
         session.last_used = index;
-        self.digest ^= session.advance(first_outstanding.min(sequence));
+        self.digest ^= session.advance(first_outstanding.min(sequence), &mut self.long_bytes);
         self.digest ^= session.update_window(id);
         if sequence < session.first_outstanding {
             return Admission::Repeated(None);
         }
         let at = match session.position(sequence) {
-            Ok(at) => return Admission::Repeated(Some(session.answers[at].answer.clone())),
+            Ok(at) => return Admission::Repeated(session.answers[at].answer()),
             Err(at) => at,
         };
         let answer = carry_out();
         let digest = digest_of_answer(id, sequence, &answer);
         self.digest ^= digest;
         let cached = Cached { sequence, answer: answer.clone(), digest };
+        self.long_bytes += cached.long_bytes();
         if at == session.answers.len() {
             session.answers.push_back(cached); // The common case, and cheaper than an insertion.
         } else {
@@ -162,11 +177,30 @@ impl Sessions {
         if session.answers.len() > self.answers_max {
             // The window moves. Commands that fall out of it are refused from now on, and never applied again.
             let oldest = session.answers.front().map_or(0, |cached| cached.sequence);
-            self.digest ^= session.advance(oldest + 1);
+            self.digest ^= session.advance(oldest + 1, &mut self.long_bytes);
             self.digest ^= session.update_window(id);
             self.note(Limit::SessionAnswers);
         }
+        if self.long_bytes > LONG_BYTES_MAX {
+            self.drop_answers((id, sequence));
+        }
         Admission::New(answer)
+    }
+
+    /// Drops the answers of the least recently used sessions. It frees some more than needed, so that it runs seldom.
+    #[cold]
+    fn drop_answers(&mut self, newest: (SessionId, u64)) {
+        let mut sessions = Vec::from_iter(&mut self.open);
+        sessions.sort_by_key(|(_, session)| session.last_used);
+        for (&id, session) in sessions {
+            for cached in session.answers.iter_mut().filter(|cached| cached.long_bytes() > 0 && (id, cached.sequence) != newest) {
+                if self.long_bytes <= LONG_BYTES_MAX / 4 * 3 {
+                    return;
+                }
+                self.long_bytes -= cached.long_bytes();
+                cached.answer = digest_before_answer(id, cached.sequence).stand_in(GONE, &cached.answer).into();
+            }
+        }
     }
 
     fn note(&mut self, limit: Limit) {
@@ -210,6 +244,7 @@ impl Sessions {
                 session.answers.push_back(Cached { sequence, answer, digest });
             }
             self.digest ^= session.update_window(id);
+            self.long_bytes += session.long_bytes();
             self.open.insert(id, session);
         }
         Some(())
@@ -239,6 +274,10 @@ impl Sessions {
             let (sessions, limits) = (self.open.len(), (self.sessions_max, self.answers_max));
             return Err(format!("found {sessions} sessions with up to {answers} answers, expected at most {limits:?}"));
         }
+        let long_bytes: usize = self.open.values().map(Session::long_bytes).sum();
+        if long_bytes != self.long_bytes {
+            return Err(format!("found a count of {} bytes of long answers, expected {long_bytes}", self.long_bytes));
+        }
         for (id, session) in &self.open {
             let numbers = session.answers.iter().map(|cached| cached.sequence);
             if !std::iter::once(session.first_outstanding).chain(numbers).is_sorted() {
@@ -258,13 +297,30 @@ impl Sessions {
     }
 }
 
+impl Cached {
+    /// The answer, unless it was dropped.
+    fn answer(&self) -> Option<Bytes> {
+        (self.answer.len() != STAND_IN_BYTES || !self.answer.starts_with(GONE)).then(|| self.answer.clone())
+    }
+
+    #[inline]
+    const fn long_bytes(&self) -> usize {
+        if self.answer.len() > STAND_IN_BYTES { self.answer.len() } else { 0 }
+    }
+}
+
 impl Session {
+    fn long_bytes(&self) -> usize {
+        self.answers.iter().map(Cached::long_bytes).sum()
+    }
+
     /// Forgets answers below `first_outstanding`, and returns the digest to remove.
-    fn advance(&mut self, first_outstanding: u64) -> u64 {
+    fn advance(&mut self, first_outstanding: u64, long_bytes: &mut usize) -> u64 {
         let mut gone = 0;
         self.first_outstanding = self.first_outstanding.max(first_outstanding);
         while let Some(oldest) = self.answers.pop_front_if(|oldest| oldest.sequence < self.first_outstanding) {
             gone ^= oldest.digest;
+            *long_bytes -= oldest.long_bytes();
         }
         gone
     }
@@ -301,9 +357,14 @@ pub(super) fn take_numbers<const N: usize>(part: &mut &[u8]) -> Option<[u64; N]>
     Some(numbers)
 }
 
-fn digest_of_answer(id: SessionId, sequence: u64, answer: &Bytes) -> u64 {
+fn digest_before_answer(id: SessionId, sequence: u64) -> Digest {
     let mut digest = Digest::new(!id.0);
     digest.u64(sequence);
+    digest
+}
+
+fn digest_of_answer(id: SessionId, sequence: u64, answer: &Bytes) -> u64 {
+    let mut digest = digest_before_answer(id, sequence);
     digest.bytes(answer);
     digest.value()
 }
@@ -367,6 +428,34 @@ mod tests {
         }
         assert_eq!(admit(&mut sessions, 9, ME, (1, 1), "again"), Admission::Repeated(None));
         assert_eq!(admit(&mut sessions, 9, ME, (3, 1), "again"), Admission::Repeated(Some(answer("x"))));
+    }
+
+    #[test]
+    fn answers_are_bounded_in_bytes_alike_with_and_without_a_snapshot() {
+        let saved = |sessions: &Sessions| {
+            let mut bytes = Vec::new();
+            sessions.save(SessionId(0), usize::MAX, &mut bytes);
+            bytes
+        };
+        let (long, mut members) = (Bytes::from(vec![7; 5 << 20]), [(); 2].map(|()| Sessions::new(&Limits::default())));
+        for client in (1..24).step_by(2) {
+            for sessions in &mut members {
+                sessions.register(SessionId(client));
+                sessions.admit(LogIndex(client + 1), SessionId(client), 2, 1, || long.clone());
+            }
+            if client == 15 {
+                members[1] = Sessions::new(&Limits::default());
+                members[1].restore(&saved(&members[0])).expect("intact");
+            }
+        }
+        assert!(saved(&members[0]) == saved(&members[1]) && saved(&members[0]).len() < LONG_BYTES_MAX);
+        assert_eq!(members[0].digest(), members[1].digest());
+        for sessions in &mut members {
+            assert_eq!(admit(sessions, 30, ME, (2, 1), "again"), Admission::Repeated(None));
+            assert_eq!(admit(sessions, 31, ME, (1, 1), "overtaken"), new("overtaken"));
+            assert!(admit(sessions, 32, SessionId(23), (2, 1), "again") == Admission::Repeated(Some(long.clone())));
+            assert_eq!(sessions.audit(), Ok(()));
+        }
     }
 
     /// The incremental digest equals the digest of a table rebuilt from scratch.
