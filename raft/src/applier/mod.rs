@@ -125,20 +125,35 @@ pub trait StateMachine: Clone {
 }
 
 /// The place of a command in the log. It is the same at all members, and at each replay.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Applying {
     /// The index of its entry.
     pub index: LogIndex,
     /// The term of its entry.
     pub term: Term,
+    /// The version that the command was written in, by `Machine::version_of` of its sender. A later release must give the command
+    /// the effect that it had in that version. It is `u32::MAX` for commands of bytes, and by default.
+    pub version: u32,
+}
+
+impl Default for Applying {
+    fn default() -> Self {
+        Self::new(LogIndex(0), Term(0))
+    }
 }
 
 impl Applying {
     /// A place, for tests of a state machine.
     #[must_use]
     pub const fn new(index: LogIndex, term: Term) -> Self {
-        Self { index, term }
+        Self { index, term, version: u32::MAX }
+    }
+
+    /// The same place, for a command that was written in this version.
+    #[must_use]
+    pub const fn with_version(self, version: u32) -> Self {
+        Self { version, ..self }
     }
 }
 
@@ -167,7 +182,7 @@ pub enum Outcome {
         session: SessionId,
         /// The command's sequence number.
         sequence: u64,
-        /// The cached answer; `None` if the client had said that it needs it no more.
+        /// The cached answer; `None` if the client had said that it needs it no more, or if the cache had no room for it.
         output: Option<Bytes>,
     },
     /// The session is unknown or has expired. It is unknown if the command ever took effect.
@@ -316,7 +331,7 @@ impl<S: StateMachine> Applier<S> {
         assert_eq!(index, self.applied.next(), "entries are applied one by one, in order");
         self.applied = index;
         match payload {
-            Payload::Command(bytes) if self.witness.is_none() => self.apply_command(Applying { index, term }, bytes),
+            Payload::Command(bytes) if self.witness.is_none() => self.apply_command(Applying::new(index, term), bytes),
             Payload::Command(_) | Payload::Noop | Payload::Configuration(_) => Outcome::Internal,
         }
     }

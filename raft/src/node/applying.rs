@@ -236,6 +236,12 @@ impl<S: StateMachine> Node<S> {
         Some(Job { number: running.seat.job, applier, saves: None, saved: None, entries: Vec::new(), done: Vec::new() })
     }
 
+    /// The state machine of the settings, which has applied nothing.
+    #[cfg(feature = "server")]
+    pub(crate) const fn first_machine(&self) -> &S {
+        &self.config.machine
+    }
+
     /// The reason why the state machine cannot go on. The one of the settings speaks for those that are being restored.
     #[cfg(feature = "server")]
     #[inline]

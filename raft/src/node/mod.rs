@@ -87,6 +87,8 @@ pub struct Node<S: StateMachine> {
     pace: Pace,
     /// See [`Self::snapshot_in_proportion`].
     is_proportional: bool,
+    /// True if equal states may have different digests, so that the driver compares the states.
+    pub(crate) ignores_digests: bool,
     lacking: Lacking,
     /// Set as soon as this start is noted on the disk.
     identity: Option<Box<Identity>>,
@@ -140,6 +142,7 @@ impl<S: StateMachine> Process for Node<S> {
             answerable: None,
             pace,
             is_proportional: false,
+            ignores_digests: false,
             lacking: Lacking::default(),
             identity: None,
         }
@@ -436,7 +439,7 @@ impl<S: StateMachine> Node<S> {
             outbox: Outbox::default(),
             waiting: Waiting::default(),
             written: Written::default(),
-            digests: Digests::default(),
+            digests: Digests::new(self.ignores_digests),
             bound: Bound::default(),
             forwards_max: self.config.raft.limits.forwards_max as usize,
         }));

@@ -117,7 +117,7 @@ pub enum Reply {
     Unknown,
     /// The session no longer exists. It is unknown if the command took effect before.
     SessionExpired,
-    /// The client had said that it needs this answer no more.
+    /// The client had said that it needs this answer no more, or the cache had no room for it. The command is not applied again.
     Forgotten,
     /// The node campaigns. The result of the election is open.
     Campaigning,
@@ -182,13 +182,15 @@ pub enum Refused {
     #[error("the member may not campaign now: it leads, hears a leader, or cannot be elected")]
     MayNotCampaign,
     /// The snapshot could not be written, or the state machine has none. The node goes on without it.
-    #[error("the snapshot cannot be written or read, or the state machine has none")]
+    #[error("the snapshot cannot be written or read, it waits for an upgrade, or the state machine has none")]
     NoSnapshot,
     /// The role of the sender does not allow this request. It needs an operator or a member.
     #[error("the role in the certificate does not allow it; it needs an operator or a member")]
     NotAllowed,
-    /// The leader's state machine cannot read the command: it is one of another state machine, or of a newer version.
-    #[error("the leader's state machine cannot read it: it is one of another state machine, or of a newer version")]
+    /// A member could not read the command: it is one of another state machine, or newer than that member.
+    #[error(
+        "not every member can read it: it is one of another state machine, or of a newer version; `squallctl status` shows the versions"
+    )]
     Unreadable,
 }
 

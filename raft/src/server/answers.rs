@@ -162,11 +162,12 @@ pub(super) async fn send_all<S, E>(
     stream: impl AsyncWrite + Unpin,
     mut answers: mpsc::Receiver<Numbered>,
     pinged: Arc<Notify>,
+    is_older: bool,
 ) where
     S: StateMachine + Send + 'static,
     E: Env,
 {
-    let mut speaker = Speaker { shared: &shared, stream, pinged: &pinged, bytes: BytesMut::new() };
+    let mut speaker = Speaker { shared: &shared, stream, pinged: &pinged, is_older, bytes: BytesMut::new() };
     let mut left = None;
     loop {
         let first = match left.take() {
@@ -196,7 +197,7 @@ pub(super) async fn send_all<S, E>(
         let mut batch;
         (batch, left) = shared.answer(first, turn, || answers.try_recv().ok()).await;
         let Some(last) = batch.pop() else { continue };
-        batch.iter().for_each(|ready| speaker.encode(ready));
+        batch.iter_mut().for_each(|ready| speaker.encode(ready));
         if !speaker.finish(last).await {
             return;
         }
@@ -210,6 +211,8 @@ struct Speaker<'a, S: StateMachine, E: Env, T> {
     /// Notified when the client has pinged. Pings that arrive together have one answer. Any other answer also shows that
     /// the server is alive.
     pinged: &'a Notify,
+    /// True if the client knows only the first encoding of values.
+    is_older: bool,
     bytes: BytesMut,
 }
 
@@ -236,7 +239,7 @@ where
                 last.reply = self.shared.answer_one(&turn, *ticket, query).await;
             }
         }
-        self.encode(&last);
+        self.encode(&mut last);
         last.reply = Reply::Unknown;
         let sent = self.send().await;
         if last.room.is_some() {
@@ -296,14 +299,23 @@ where
         }
     }
 
-    fn encode(&mut self, ready: &Ready) {
-        let before = self.bytes.len();
-        let mut encode = |reply| codec::encode_reply(ready.id, reply, &self.shared.limits.codec, &mut self.bytes);
-        if encode(&ready.reply).is_err() {
+    fn encode(&mut self, Ready { id, reply, .. }: &mut Ready) {
+        let (before, gate, limits) = (self.bytes.len(), self.shared.profile.gate.as_ref(), &self.shared.limits.codec);
+        if let (Reply::Applied { output, .. } | Reply::Answered { output, .. }, Some(gate), true) =
+            (&mut *reply, gate, self.is_older)
+        {
+            gate.for_older_client(output);
+        }
+        if let Err(too_long) = codec::encode_reply(*id, reply, limits, &mut self.bytes) {
             add(&self.shared.counters.dropped_too_long, 1);
             // The client must not wait for it. Only a query is sure to have had no effect.
-            let is_query = matches!(ready.reply, Reply::Answered { .. });
-            let _short = encode(if is_query { &Reply::Refused(Refused::TooLarge) } else { &Reply::Unknown });
+            let short = match (&*reply, gate.and_then(|gate| gate.no_answer(&format!("its answer is too long for a {too_long}"))))
+            {
+                (Reply::Answered { .. }, _) => Reply::Refused(Refused::TooLarge),
+                (&Reply::Applied { index, .. }, Some(output)) => Reply::Applied { index, output },
+                _ => Reply::Unknown,
+            };
+            let _short = codec::encode_reply(*id, &short, limits, &mut self.bytes);
         }
         self.count_frame(before);
     }

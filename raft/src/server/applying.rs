@@ -4,6 +4,7 @@
 //! machine serves one or the other, in turns.
 //! Not here: the commands that are due ([`crate::node::Job`]).
 
+use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, MutexGuard};
 
@@ -16,7 +17,7 @@ use crate::node::{Job, Node};
 use crate::types::LogIndex;
 
 /// A result, or the payload of a panic.
-pub(super) type Caught<R> = Result<R, Box<dyn std::any::Any + Send>>;
+pub(super) type Caught<R> = Result<R, Box<dyn Any + Send>>;
 
 /// The time after which a job ends, even if more commands wait. Their clients need not wait for the rest.
 const JOB_NS: u64 = 5_000_000;
@@ -51,15 +52,15 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Applies commands to the state machine, which was taken out of the node, and puts it back.
     fn apply(&self, job: Option<Job<S>>, turn: OwnedSemaphorePermit) {
         let until = self.env.now().plus_ns(JOB_NS);
-        // The node halts after a panic, because the state machine is lost.
-        let worked = catch_unwind(AssertUnwindSafe(|| {
-            job.map(|mut job| {
-                job.run(|| self.env.now() < until);
-                job
-            })
-        }));
+        let worked = job.map(|mut job| {
+            let before = job.applier().applied();
+            match catch_unwind(AssertUnwindSafe(|| job.run(|| self.env.now() < until))) {
+                Ok(()) => Ok(job),
+                Err(panic) => Err(describe_panic(before, job.applier().applied(), &words_of(&*panic))),
+            }
+        });
         let _told = self.tell_of_panic();
-        let mut state = self.give_back(worked.ok());
+        let mut state = self.give_back(worked.transpose());
         state.applies = false;
         drop(turn);
         self.carry_out(self.env.now(), &mut state);
@@ -82,7 +83,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.env.work(0..0, move || {
             let result = (job.applier().applied(), catch_unwind(AssertUnwindSafe(|| read(job.applier().machine()))));
             let _told = this.tell_of_panic();
-            let mut state = this.give_back(Some(Some(job)));
+            let mut state = this.give_back(Ok(Some(job)));
             this.carry_out(this.env.now(), &mut state);
             // The caller may have gone.
             drop(done.send(result));
@@ -90,17 +91,20 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         Ok(result)
     }
 
-    /// Puts the state machine of a job back into the node. `worked` is `None` after a panic.
-    fn give_back(&self, worked: Option<Option<Job<S>>>) -> MutexGuard<'_, NodeState<S>> {
+    /// Puts the state machine of a job back into the node. After a panic the state machine is lost, and the node halts.
+    fn give_back(&self, worked: Result<Option<Job<S>>, String>) -> MutexGuard<'_, NodeState<S>> {
         let mut state = self.state();
         match worked {
-            Some(Some(job)) if state.halted.is_none() => {
+            Ok(Some(job)) if state.halted.is_none() => {
                 let (now, state) = (self.env.now(), &mut *state);
                 state.tap.applied(now);
                 state.node.finish(now, job, &mut state.effects);
             }
-            Some(_) => {}
-            None => self.halt(&mut state, "a panic within the node"),
+            Ok(_) => {}
+            Err(words) => {
+                state.last_words = Some(words);
+                self.halt(&mut state, "a panic within the node");
+            }
         }
         // The next job would take the state machine again before they get the lock.
         while state.inspectors > 0 {
@@ -130,4 +134,21 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             self.state()
         })
     }
+}
+
+/// The message of a panic, in one short line.
+pub(super) fn words_of(panic: &(dyn Any + Send)) -> String {
+    let words = panic.downcast_ref::<&str>().copied().or_else(|| panic.downcast_ref::<String>().map(String::as_str));
+    words.unwrap_or("no message").chars().take(500).map(|letter| if letter.is_control() { ' ' } else { letter }).collect()
+}
+
+/// A job begins its snapshot before its first command. The applier counts a command before it applies it.
+fn describe_panic(before: LogIndex, entry: LogIndex, words: &str) -> String {
+    if entry == before {
+        return format!("the snapshot up to entry {entry} panicked: {words}; start a corrected program on the same folder");
+    }
+    format!(
+        "the command of entry {entry} panicked: {words}; start a corrected program on the same folder, which loses nothing; \
+         as a last resort, `squallctl wal revive --before {entry}` begins a new cluster without this entry and all later ones"
+    )
 }

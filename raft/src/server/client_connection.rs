@@ -41,8 +41,9 @@ pub(super) async fn serve<S, E>(
     let (mut read_half, write_half) = tokio::io::split(stream);
     let (answers, waiting) = mpsc::channel(shared.limits.session_requests_max);
     let (share, pinged) = (shared.room.share(), Arc::new(Notify::new()));
+    let is_older = !receiver.abilities().reads_second_format;
     // Not owned by the reader: after it has ended, the accepted requests are still answered.
-    tasks.spawn(answers::send_all(Arc::clone(&shared), place, write_half, waiting, Arc::clone(&pinged)));
+    tasks.spawn(answers::send_all(Arc::clone(&shared), place, write_half, waiting, Arc::clone(&pinged), is_older));
     let (env, idle_ns) = (shared.env.clone(), shared.limits.session_idle_ns);
     let mut idle = Idle::new(env.now(), idle_ns);
     let mut silence = std::pin::pin!(env.sleep_until(idle.doubted_at()));

@@ -270,7 +270,9 @@ impl<S: StateMachine + Send + 'static, E: Env> StreamReader<S, E> {
                 true
             }
             Incoming::Message(message) if message.envelope.from.node == self.peer => {
-                self.shared.handle(Input::Message { from: self.peer, message });
+                if self.shared.lets_pass(&message.body) {
+                    self.shared.handle(Input::Message { from: self.peer, message });
+                }
                 true
             }
             Incoming::Ping => true,

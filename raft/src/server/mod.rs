@@ -58,6 +58,8 @@ mod shared_node;
 
 mod status;
 
+mod gate;
+
 mod applying;
 
 mod querying;

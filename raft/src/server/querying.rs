@@ -9,6 +9,7 @@ use bytes::Bytes;
 use tokio::sync::{SemaphorePermit, oneshot};
 
 use super::answers::{Answer, Numbered, Ready, ReplyTo, bytes_of};
+use super::applying::words_of;
 use super::env::Env;
 use super::shared_node::SharedNode;
 use crate::applier::StateMachine;
@@ -88,7 +89,12 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 let reply = match read.await {
                     _ if self.halted().is_some() => Reply::Refused(Refused::NotReady),
                     Ok((applied, Ok(output))) => Reply::Answered { applied, output },
-                    _ => Reply::Refused(Refused::Unreadable),
+                    Ok((applied, Err(panic))) => {
+                        let why = format!("the query panicked: {}", words_of(&*panic));
+                        let output = self.profile.gate.as_ref().and_then(|gate| gate.no_answer(&why));
+                        output.map_or(Reply::Refused(Refused::Unreadable), |output| Reply::Answered { applied, output })
+                    }
+                    Err(_) => Reply::Refused(Refused::NotReady),
                 };
                 let effect = Effect::Reply { to, reply: reply.clone() };
                 self.state().tap.effect(self.env.now(), &effect);

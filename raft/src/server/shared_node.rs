@@ -10,6 +10,7 @@
 //! Not here: the tasks. Read next: [`super::peer`], [`super::client_connection`].
 
 use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, Weak};
 
@@ -17,6 +18,7 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Notify, Semaphore, mpsc};
 
 use super::answers::{Answer, ReplyTo, Room};
+use super::applying::words_of;
 use super::codec::{KINDS_AT_FIRST, KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_GREETINGS, KINDS_WITH_WITNESSES};
 use super::env::{AboutDisk, Env};
 use super::halted::Halted;
@@ -39,6 +41,7 @@ use crate::observation::Observation;
 use crate::process::{Boot, DiskOp, Effect, Effects, Input, OpId, Process, RequestId};
 use crate::status::ProblemKind;
 use crate::store::log_store::LogOp;
+use crate::store::snapshot::parse_draft;
 use crate::types::{LocalTime, LogIndex, NodeId, Term};
 
 /// The state that all tasks of a server share.
@@ -51,6 +54,8 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     /// The addresses that members or an operator have told since the start. They come before those of the log.
     pub(super) heard_addresses: Mutex<BTreeMap<NodeId, String>>,
     pub(super) profile: Profile,
+    /// False for a state machine that keeps its whole log by design.
+    pub(super) has_snapshots: bool,
     /// No other lock is taken under this one.
     pub(super) problems: Mutex<BTreeMap<ProblemKind, String>>,
     /// Held while a piece of a backup is read.
@@ -110,7 +115,7 @@ pub(super) struct NodeState<S: StateMachine> {
     next_request: u64,
     pub(super) halted: Option<&'static str>,
     /// The details of a halt that neither the state machine nor a store describes.
-    last_words: Option<String>,
+    pub(super) last_words: Option<String>,
     stopping: bool,
     /// True if the state machine works beside the node, or is about to.
     pub(super) applies: bool,
@@ -176,11 +181,13 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let me = config.raft.me.node;
         let leadership = Leadership::new(boot.now, config.raft.timing.election_timeout_max_ns);
         env.serve_cluster(config.raft.cluster);
+        let has_snapshots = profile.gate.is_some() && config.machine.save(None).is_some();
         let boot_node = if env.has_log_store() { Node::boot_with_log_store } else { Node::boot };
         let mut node = boot_node(config, boot, &mut effects);
         node.answer_when_asked();
         node.apply_when_asked();
         node.expect_meetings();
+        node.ignores_digests = profile.gate.as_ref().is_some_and(|gate| gate.compares_states());
         if profile.snapshots_in_proportion {
             node.snapshot_in_proportion();
         }
@@ -211,6 +218,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             peers,
             heard_addresses: Mutex::default(),
             profile,
+            has_snapshots,
             problems: Mutex::default(),
             backups: Arc::new(Semaphore::new(1)),
             applied: Arc::default(),
@@ -267,13 +275,18 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     fn hand(&self, input: Input<Node<S>>, state: &mut NodeState<S>) {
         let now = self.env.now();
         state.tap.input(now, &input);
-        state.node.handle(now, input, &mut state.effects);
+        // Quick commands are applied in this call. The lock's poison halts the node.
+        if let Err(panic) = catch_unwind(AssertUnwindSafe(|| state.node.handle(now, input, &mut state.effects))) {
+            state.last_words = Some(format!("at entry {}: {}", state.node.applied(), words_of(&*panic)));
+            resume_unwind(panic);
+        }
         self.carry_out(now, state);
     }
 
     /// Notes which kinds of messages a peer knows.
     pub(super) fn meet(&self, peer: NodeId, kinds: u64) {
         let (state, now) = (&mut *self.state(), self.env.now());
+        self.profile.gate.iter().for_each(|gate| gate.doubt_members());
         let node = &mut state.node;
         node.meet(peer, kinds > KINDS_AT_FIRST);
         node.meet_changes(peer, kinds >= KINDS_WITH_CHANGES);
@@ -425,6 +438,11 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 }
                 Effect::Disk { op, what } => {
                     let queue = if state.node.is_of_snapshot(op) { &self.snapshots } else { &self.disk };
+                    let begins_draft = matches!(&what, DiskOp::Create { file } if parse_draft(file).is_some());
+                    if let Some(check) = self.profile.gate.as_ref().filter(|_| begins_draft).and_then(|gate| gate.take_check()) {
+                        self.queue_after(check, queue.clone(), (op, what));
+                        continue;
+                    }
                     // A shutdown closes the queues one after the other.
                     if matches!(queue.try_send((op, what)), Err(TrySendError::Full(_))) {
                         self.halt(state, "more disk operations wait than the store ever starts");
@@ -437,8 +455,14 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                     }
                 }
                 Effect::Observe(observation) => {
-                    if matches!(observation, Observation::MembersChanged { .. }) {
-                        state.members_since = None;
+                    match observation {
+                        Observation::MembersChanged { .. } => state.members_since = None,
+                        Observation::SnapshotTaken { .. }
+                        | Observation::SnapshotDropped { .. }
+                        | Observation::Restored { .. } => {
+                            self.note_snapshot(&observation);
+                        }
+                        _ => {}
                     }
                     report::tell(self.me, &observation);
                 }
@@ -472,6 +496,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let since = (since, core.log().term_at(since));
         if state.members_since.replace(since) != Some(since) {
             self.members_changed.notify_one();
+            self.profile.gate.iter().for_each(|gate| gate.doubt_members());
             report::tell_of_members(self.me, since.0, core.membership());
         }
         if std::mem::replace(&mut state.is_removed, core.is_removed()) != state.is_removed && state.is_removed {

@@ -1,5 +1,5 @@
-//! Requests that the driver answers without the node's log: the status, the wait for an entry, pieces of a snapshot for a
-//! backup, and the refusal of commands that the state machine cannot read.
+//! Requests that the driver answers without the node's log: the status, the wait for an entry, and pieces of a snapshot for a
+//! backup.
 //!
 //! Not here: the node's part of a status (`node/status.rs`).
 
@@ -10,13 +10,14 @@ use bytes::Bytes;
 use super::answers::{Answer, ReplyTo};
 use super::breaker::State;
 use super::env::Env;
+use super::gate::Gate;
 use super::shared_node::SharedNode;
 use super::tasks::lock;
 use super::waiting::Asked;
 use crate::applier::StateMachine;
-use crate::core::Core;
 use crate::membership::is_address;
 use crate::node::request::{Refused, Reply, Request};
+use crate::observation::Observation;
 use crate::process::{DiskOp, DiskReply};
 use crate::status::{Breaker, Problem, ProblemKind, Status};
 use crate::store::snapshot::file_name;
@@ -46,8 +47,7 @@ pub(super) struct Profile {
     pub list: Option<u64>,
     /// The address and the origin of a copy of this member that has called.
     pub copy: Arc<std::sync::Mutex<Option<(String, Option<u64>)>>>,
-    /// Returns whether the state machine can read a command.
-    pub gate: Option<fn(&[u8]) -> bool>,
+    pub gate: Option<Arc<dyn Gate>>,
     /// True if queries of clients run beside the node, as commands do.
     pub has_slow_queries: bool,
     /// See [`Node::snapshot_in_proportion`](crate::node::Node::snapshot_in_proportion).
@@ -67,14 +67,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 self.read_snapshot(last, offset, reply_to);
                 return None;
             }
-            Request::Command { session, ref command, .. }
-                if session != NO_SESSION && self.profile.gate.is_some_and(|can_read| !can_read(command)) =>
-            {
-                // The leader may run a newer version, so only its word is final.
-                let leader = self.look(|node| node.core().and_then(Core::leader));
-                Reply::Refused(if leader == Some(self.me) { Refused::Unreadable } else { Refused::NotLeader { leader } })
-            }
-            other => return Some((other, reply_to)),
+            other => return self.pass_gate(other, reply_to),
         };
         reply_to.send(Answer::Reply(reply, None));
         None
@@ -86,6 +79,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         (status.name, status.machine) = (self.profile.name.clone(), self.profile.machine.clone());
         (status.origin, status.start) = (self.profile.origin, self.profile.start);
         status.problems = lock(&self.problems).iter().map(|(&kind, text)| Problem { kind, text: text.clone() }).collect();
+        status.problems.extend(differing_digests(&status));
+        self.profile.gate.iter().for_each(|gate| gate.add_to(&mut status));
         if let Some(reason) = state.halted {
             (status.halted, status.role, status.leader) = (Some(self.describe(&state, reason).to_string()), None, None);
         }
@@ -111,6 +106,20 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             _ => {}
         }
         problems.extend(text.map(|text| (kind, text)));
+    }
+
+    /// Shows a snapshot that was dropped as a problem, until there is a newer one.
+    #[cold]
+    pub(super) fn note_snapshot(&self, observation: &Observation) {
+        let is_dropped = self.has_snapshots && matches!(observation, Observation::SnapshotDropped { .. });
+        let problem = is_dropped.then(|| {
+            let refusal = self.profile.gate.as_ref().and_then(|gate| gate.snapshot_refusal());
+            let of_disk = || self.env.disk_beside().unwrap_or_else(|| self.env.clone()).about_disk().failure;
+            let why =
+                refusal.or_else(of_disk).unwrap_or_else(|| "its disk or its state machine has refused the last one".to_owned());
+            format!("snapshots of node {} fail, so it keeps its log: {why}", self.me)
+        });
+        self.note_problem(ProblemKind::Snapshot, problem);
     }
 
     /// Notes an address of a member that the log may not know: the member has told it, or an operator has.
@@ -148,4 +157,11 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             reply_to.tell(reply, &this.room, &this.counters);
         });
     }
+}
+
+/// The problem of a state machine of bytes whose digest differs from those of other members.
+fn differing_digests(status: &Status) -> Option<Problem> {
+    let others = status.members.iter().filter_map(|other| Some(format!("node {} at entry {}", other.id, other.differs_at?)));
+    let others = others.reduce(|all, next| format!("{all} and of {next}"))?;
+    Some(Problem { kind: ProblemKind::Diverged, text: format!("the state of node {} differs from that of {others}", status.id) })
 }

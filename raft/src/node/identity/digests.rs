@@ -16,11 +16,17 @@ pub(in crate::node) struct Digests {
     samples: Vec<(LogIndex, u64, NodeId)>,
     /// Each member whose state differs, and the first entry at which that was seen.
     differing: Vec<(NodeId, LogIndex)>,
+    /// True if the driver compares the states. The node then tells no digests, and raises no alarm.
+    is_off: bool,
 }
 
 impl Digests {
+    pub fn new(is_off: bool) -> Self {
+        Self { is_off, ..Self::default() }
+    }
+
     pub(super) const fn last(&self) -> Option<(LogIndex, u64)> {
-        self.last
+        if self.is_off { None } else { self.last }
     }
 
     /// The members whose states differ from this one.
@@ -54,7 +60,7 @@ impl Digests {
     /// Raises the alarm, once for each member.
     #[cold]
     pub(super) fn note_difference(&mut self, member: NodeId, index: LogIndex, mut report: impl FnMut(Observation)) {
-        if self.differing.iter().all(|(known, _)| *known != member) {
+        if !self.is_off && self.differing.iter().all(|(known, _)| *known != member) {
             self.differing.push((member, index));
             report(Observation::ReplicasDiffer { member, index });
         }

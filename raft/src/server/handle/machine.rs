@@ -7,14 +7,15 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::Raft;
+use super::survey::Surveyed;
 use crate::applier::{Applying, StateMachine};
 use crate::server::cluster::Failure;
 use crate::server::env::Env;
 
 /// The state that a cluster replicates, and its commands.
 ///
-/// All members apply the same commands in the same order, and must give the same answers. So [`Self::apply`] uses no clock, no
-/// randomness, and not the order of a hash map. Members compare their answers, and log an error if they differ.
+/// All members apply the same commands in the same order, and must reach the same state. So [`Self::apply`] uses no clock, no
+/// randomness, and not the order of a hash map. Members compare their states now and then, and their status shows a difference.
 ///
 /// A folder and a cluster keep the name of the type as serde knows it, and refuse another one. To rename the type, keep that name
 /// with `#[serde(rename = "OldName")]`.
@@ -24,11 +25,13 @@ pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
     /// The result of a command.
     type Answer: Serialize + DeserializeOwned;
 
-    /// Raise it when a release adds a command, changes the effect of one, or changes the state. A member that meets a command or a
-    /// snapshot of a higher version halts, and goes on when it is upgraded.
+    /// Raise it when a release adds a command, changes the effect of one, or changes the state. Commands of the new version are
+    /// refused, and its snapshots wait, until all members run it. Versions begin at 1.
     const VERSION: u32 = 1;
 
     /// Carries out a command. It may take seconds. A panic halts the member.
+    ///
+    /// A restart applies old commands again, so each must keep the effect that it had in [`Applying::version`].
     fn apply(&mut self, command: Self::Command, at: &Applying) -> Self::Answer;
 
     /// Answers a command that changes nothing, without the log. Clients in other processes
@@ -39,7 +42,7 @@ pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
     }
 
     /// The oldest version that carries this command out as this one does. The default is [`Self::VERSION`]. Return a lower one for
-    /// commands that have not changed, so that members go on until it is their turn to be upgraded.
+    /// commands that have not changed, so that the cluster accepts them during an upgrade.
     fn version_of(command: &Self::Command) -> u32 {
         let _ = command;
         Self::VERSION
@@ -98,6 +101,18 @@ pub trait Replicated: Sized + 'static {
 
     /// The value that a read looks at; `None` if the state machine has failed.
     fn state(inner: &Self::Inner) -> Option<&Self::State>;
+
+    /// The side of a [`Machine`] that members ask each other about.
+    #[doc(hidden)]
+    fn surveyed(_inner: &Self::Inner) -> Option<&dyn Surveyed> {
+        None
+    }
+
+    /// The reason why a [`Machine`] cannot read a command that it has encoded.
+    #[doc(hidden)]
+    fn why_unreadable(_command: &[u8]) -> Option<String> {
+        None
+    }
 
     /// As [`Machine::tend`].
     fn tend<E: Env>(raft: Raft<Self, E>) -> impl Future<Output = ()> + Send {

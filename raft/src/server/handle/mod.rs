@@ -53,6 +53,7 @@ use super::shared_node::SharedNode;
 use super::stats::Stats;
 use super::tasks::lock;
 use crate::membership::Change;
+use crate::node::request::Refused;
 use crate::status::{Member, Status};
 use crate::types::{LogIndex, NodeId};
 
@@ -321,7 +322,11 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// As [`Raft::apply`]. A cluster of another state machine, or of an older version, refuses the command.
     pub async fn apply<M: Replicated>(&self, command: M::Command) -> Result<Done<M::Answer>, Failure> {
-        let (index, answer) = self.command_at(M::encode(command)?).await?;
+        let command = M::encode(command)?;
+        let (index, answer) = self.command_at(command.clone()).await.map_err(|failure| match failure {
+            Failure::Refused(Refused::Unreadable) => M::why_unreadable(&command).map_or(failure, Failure::Invalid),
+            other => other,
+        })?;
         Ok(Done { answer: M::decode(answer).map_err(Failure::Answer)?, index })
     }
 

@@ -1,36 +1,36 @@
 //! The adapter that turns a state machine with types into one of bytes.
 //!
-//! ```text
-//!  a command or query:   4 bytes CRC-32C of the name | 4 bytes version | the value in CBOR
-//!  an answer:            0 | the value in CBOR,  or  1 | the reason why there is none
-//!  a snapshot:           a first part with that beginning and 8 bytes of digest; further parts with the state in CBOR
-//!  one in pieces:        the same first part and a byte 1; each further part is one piece in CBOR
-//! ```
+//! The state is encoded and decoded again in [`StateMachine::view`]. A restored state is decoded at its first use, and a replaced
+//! state is dropped by its successor. All of that happens on the thread of the state machine, so a large state costs no leadership.
+//! Pieces are small, so each is encoded or decoded when its part is due.
 //!
-//! Numbers are little-endian. Commands and snapshots stay on disks, so this layout never changes.
-//!
-//! The state is encoded in [`StateMachine::view`] and decoded at its first use, and a replaced state is dropped by its successor.
-//! All of that happens on the thread of the state machine, so a large state costs no leadership. Pieces are small, so
-//! each is encoded or decoded when its part is due.
+//! Read next: `layout` for the bytes, `pieces` for the check of pieces.
 
-use std::cell::OnceCell;
+pub(super) mod layout;
+mod pieces;
+
+use std::cell::{Cell, OnceCell};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 
+use self::layout::{answer, no_answer, open, read_answer, read_command, stamp, to_first_format};
+use self::pieces::{Pieces, merged};
+use super::encoding::depth::on_large_stack;
+use super::encoding::{Format, decode, encode, encode_checked, fingerprint};
+use super::survey::{Board, Level, Sample, Surveyed};
 use super::type_name::name_of;
 use super::{Machine, Raft, Replicated};
 use crate::applier::snapshot::{PART_BYTES, Part, RestoreError};
 use crate::applier::{Applying, StateMachine};
-use crate::checksum::{crc32c, crc32c_append};
+use crate::checksum::crc32c_append;
 use crate::server::cluster::Failure;
 use crate::server::env::Env;
 use crate::server::tasks::lock;
+use crate::types::LogIndex;
 
-/// A state of at most this length is decoded again before it becomes a snapshot.
-const CHECKED_BYTES_MAX: usize = 1 << 20;
+/// Commands wait for the fingerprint of a state with so many pieces. That also covers data that the pieces lack by mistake.
+const FEW_PIECES: usize = 16;
 
 impl<M: Machine> Replicated for M {
     type Command = M::Command;
@@ -39,7 +39,7 @@ impl<M: Machine> Replicated for M {
     type Inner = Typed<M>;
 
     fn encode(command: M::Command) -> Result<Bytes, Failure> {
-        let bytes = encode(&command, stamp::<M>(M::version_of(&command)));
+        let bytes = encode(&command, stamp(Typed::<M>::name(), M::version_of(&command)));
         bytes.map(Bytes::from).map_err(|why| Failure::Invalid(format!("the command cannot be encoded: {why}")))
     }
 
@@ -48,11 +48,15 @@ impl<M: Machine> Replicated for M {
     }
 
     fn decode(answer: Bytes) -> Result<M::Answer, String> {
-        match answer.split_first() {
-            Some((0, value)) => decode(value).map_err(|why| format!("its answer cannot be decoded: {why}")),
-            Some((1, why)) => Err(String::from_utf8_lossy(why).into_owned()),
-            _ => Err(format!("found an answer of another state machine, expected one of {}", name_of::<M>())),
-        }
+        read_answer::<M>(&answer)
+    }
+
+    fn why_unreadable(command: &[u8]) -> Option<String> {
+        read_command::<M>(command).err()
+    }
+
+    fn surveyed(inner: &Typed<M>) -> Option<&dyn Surveyed> {
+        Some(inner)
     }
 
     fn state(inner: &Typed<M>) -> Option<&M> {
@@ -68,14 +72,16 @@ impl<M: Machine> Replicated for M {
 pub struct Typed<M> {
     /// Empty until the first use.
     state: OnceCell<M>,
-    /// The state in CBOR, in a view and behind a restore.
+    /// The encoded state, in a view and after a restore.
     encoded: Vec<u8>,
-    /// The state in pieces, in a view. The lock only makes them `Sync`.
-    pieces: Option<Arc<Mutex<Vec<M>>>>,
+    /// The state in pieces, in a view.
+    pieces: Option<Arc<Pieces<M>>>,
     /// The form of the snapshot whose first part was restored.
     restoring: Option<Form>,
-    /// A hash of all answers so far.
+    /// A hash of all answers so far. Snapshots have it, and a simulator compares it. Members compare their states instead.
     digest: u64,
+    /// An entry after which no command was applied, if one is known.
+    unchanged_since: Cell<Option<LogIndex>>,
     shared: Arc<Shared<M>>,
 }
 
@@ -87,9 +93,17 @@ enum Form {
 
 /// The data that all copies of one member's state machine share.
 struct Shared<M> {
+    board: Arc<Board>,
     failure: OnceLock<String>,
     /// States that were replaced under the node's lock. A large one takes long to drop.
     replaced: Mutex<Vec<M>>,
+}
+
+impl<M> Drop for Shared<M> {
+    fn drop(&mut self) {
+        let replaced = std::mem::take(&mut *lock(&self.replaced));
+        on_large_stack(|| drop(replaced));
+    }
 }
 
 impl<M> Drop for Typed<M> {
@@ -112,7 +126,9 @@ impl<M: Machine> Clone for Typed<M> {
 
 impl<M: Machine> Default for Typed<M> {
     fn default() -> Self {
-        Self::sharing(Arc::new(Shared { failure: OnceLock::new(), replaced: Mutex::default() }))
+        let level_of = |command: &[u8]| read_command::<M>(command).ok().map(|(_, level)| level);
+        let board = Arc::new(Board::new(M::VERSION, level_of, to_first_format::<M>));
+        Self::sharing(Arc::new(Shared { board, failure: OnceLock::new(), replaced: Mutex::default() }))
     }
 }
 
@@ -124,7 +140,15 @@ impl<M: Machine> Typed<M> {
     }
 
     const fn sharing(shared: Arc<Shared<M>>) -> Self {
-        Self { state: OnceCell::new(), encoded: Vec::new(), pieces: None, restoring: None, digest: 0, shared }
+        Self {
+            state: OnceCell::new(),
+            encoded: Vec::new(),
+            pieces: None,
+            restoring: None,
+            digest: 0,
+            unchanged_since: Cell::new(None),
+            shared,
+        }
     }
 
     fn fail(&self, why: String) {
@@ -155,12 +179,12 @@ impl<M: Machine> Typed<M> {
     /// The state, which is decoded first if it comes from a snapshot. `None` after a failure.
     fn state(&self) -> Option<&M> {
         let replaced = std::mem::take(&mut *lock(&self.shared.replaced));
-        drop(replaced);
+        if !replaced.is_empty() {
+            on_large_stack(|| drop(replaced));
+        }
         if self.state.get().is_none() && self.failure().is_none() {
             let state = match &self.pieces {
-                Some(pieces) => lock(pieces)
-                    .iter()
-                    .try_fold(M::default(), |mut state, piece| state.merge(decode(&encode(piece, Vec::new())?)?).map(|()| state)),
+                Some(pieces) => pieces.state(),
                 None if self.encoded.is_empty() => Ok(M::default()),
                 None => decode(&self.encoded),
             };
@@ -182,9 +206,15 @@ impl<M: Machine> StateMachine for Typed<M> {
         // The leader has read the command before it wrote it, so other members carry it out. To skip it would diverge from them.
         let command =
             read_command::<M>(command).map_err(|why| self.fail(format!("entry {}: {why}; upgrade this member", at.index)));
-        let (Ok(command), true) = (command, self.state().is_some()) else { return Bytes::new() };
+        let (Ok((command, level)), true) = (command, self.state().is_some()) else { return Bytes::new() };
         (self.encoded, self.pieces) = (Vec::new(), None);
-        let answer = self.state.get_mut().map(|state| answer(&state.apply(command, at))).unwrap_or_default();
+        self.shared.board.note_use(level);
+        if let Some(due) = self.shared.board.sample_due().filter(|due| *due < at.index) {
+            self.sample(due, LogIndex(at.index.0 - 1));
+        }
+        self.unchanged_since.set(Some(at.index));
+        let at = at.with_version(level.version);
+        let answer = self.state.get_mut().map(|state| answer::<M>(&state.apply(command, &at))).unwrap_or_default();
         let [a, b, c, d, ..] = self.digest.to_le_bytes();
         self.digest = self.digest << 32 | u64::from(crc32c_append(u32::from_le_bytes([a, b, c, d]), &answer));
         answer
@@ -197,14 +227,14 @@ impl<M: Machine> StateMachine for Typed<M> {
     fn query(&self, query: &[u8]) -> Bytes {
         match (read_command::<M>(query), self.state()) {
             (Err(why), _) => no_answer(&why),
-            (Ok(query), state) => state.and_then(|state| state.query(query)).map_or_else(
+            (Ok((query, _)), state) => state.and_then(|state| state.query(query)).map_or_else(
                 || {
                     no_answer(&format!(
                         "found no answer in `Machine::query` of {}, expected a command that it answers",
                         name_of::<M>()
                     ))
                 },
-                |value| answer(&value),
+                |value| answer::<M>(&value),
             ),
         }
     }
@@ -214,22 +244,21 @@ impl<M: Machine> StateMachine for Typed<M> {
     }
 
     fn view(&self) -> Self {
-        let mut view = self.fresh();
+        let (mut view, board) = (self.fresh(), &self.shared.board);
         view.digest = self.digest;
         let Some(state) = self.state() else { return view };
-        let (pieces, whole) = (state.pieces(), |bytes: Vec<u8>| match bytes.len() {
-            ..=CHECKED_BYTES_MAX => decode::<M>(&bytes).map(|_| bytes),
-            _ => Ok(bytes),
-        });
-        let made = match pieces.first() {
-            None => encode(state, Vec::new()).and_then(whole).map(|bytes| view.encoded = bytes),
-            Some(first) => encode(first, Vec::new())
-                .and_then(|bytes| M::default().merge(decode(&bytes)?))
-                .map(|()| view.pieces = Some(Arc::new(Mutex::new(pieces)))),
-        };
-        if let Err(why) = made {
-            // The view stays empty, so the node drops the snapshot and keeps its log.
-            tracing::error!(target: "squall", "the state of {} cannot be encoded and decoded: {why}", name_of::<M>());
+        // After a refusal the view stays empty, so the node drops the snapshot and keeps its log.
+        if board.allow_snapshot(Ok(Format::First)) {
+            let _encoding = board.encoding();
+            view.pieces = Pieces::of(state).map(Arc::new);
+            if let Some(pieces) = view.pieces.as_ref().map(Arc::downgrade) {
+                board.order_check(Box::new(move || pieces.upgrade().iter().for_each(|pieces| drop(pieces.check()))));
+            } else {
+                let bytes = encode_checked(state, Vec::new());
+                if board.allow_snapshot(bytes.as_deref().map(Format::of)) {
+                    view.encoded = bytes.unwrap_or_default();
+                }
+            }
         }
         view
     }
@@ -242,13 +271,15 @@ impl<M: Machine> StateMachine for Typed<M> {
         let cursor = |offset: usize| Some(Bytes::copy_from_slice(&offset.to_le_bytes()));
         let Some(from) = from else {
             let form: &[u8] = if self.pieces.is_some() { &[1] } else { &[] };
-            let bytes = [&stamp::<M>(M::VERSION)[..], &self.digest.to_le_bytes(), form].concat().into();
+            let bytes = [&stamp(Self::name(), M::VERSION)[..], &self.digest.to_le_bytes(), form].concat().into();
             return Some(Part { bytes, next: cursor(0) });
         };
         let offset = usize::from_le_bytes(from.try_into().ok()?);
-        if let Some(pieces) = self.pieces.as_deref().map(lock) {
-            let bytes = encode(pieces.get(offset)?, Vec::new()).ok()?.into();
-            return Some(Part { bytes, next: cursor(offset + 1).filter(|_| offset + 1 < pieces.len()) });
+        if let Some(pieces) = &self.pieces {
+            let piece = pieces.encode(offset);
+            let is_allowed = self.shared.board.allow_snapshot(piece.as_ref().map(|(bytes, _)| Format::of(bytes)));
+            let (bytes, has_next) = piece.ok().filter(|_| is_allowed)?;
+            return Some(Part { bytes: bytes.into(), next: cursor(offset + 1).filter(|_| has_next) });
         }
         let part = self.encoded.get(offset..)?.chunks(PART_BYTES).next()?;
         let end = offset + part.len();
@@ -256,17 +287,21 @@ impl<M: Machine> StateMachine for Typed<M> {
     }
 
     fn restore(&mut self, part: &[u8]) -> Result<(), RestoreError> {
+        if self.restoring.is_some() && self.encoded.is_empty() {
+            self.shared.board.note_use(Level { version: 0, format: Format::of(part) });
+        }
         match self.restoring {
             Some(Form::Whole) => self.encoded.extend_from_slice(part),
             Some(Form::Pieces) => self.restore_piece(part)?,
             None => {
-                let first = open::<M>(part, "snapshot").and_then(|(_, rest)| match rest.split_first_chunk() {
-                    Some((digest, [])) => Ok((*digest, Form::Whole)),
-                    Some((digest, [1])) => Ok((*digest, Form::Pieces)),
+                let first = open::<M>(part, "snapshot").and_then(|(version, rest)| match rest.split_first_chunk() {
+                    Some((digest, [])) => Ok((version, *digest, Form::Whole)),
+                    Some((digest, [1])) => Ok((version, *digest, Form::Pieces)),
                     _ => Err("found a damaged snapshot".to_owned()),
                 });
                 // The member halts. Otherwise it would take the snapshot for damaged, and remove it.
-                let (digest, form) = first.inspect_err(|why| self.fail(why.clone())).map_err(RestoreError::new)?;
+                let (version, digest, form) = first.inspect_err(|why| self.fail(why.clone())).map_err(RestoreError::new)?;
+                self.shared.board.note_use(Level { version, format: Format::First });
                 (self.digest, self.restoring) = (u64::from_le_bytes(digest), Some(form));
             }
         }
@@ -274,58 +309,23 @@ impl<M: Machine> StateMachine for Typed<M> {
     }
 }
 
-/// The beginning of a command or a snapshot.
-fn stamp<M: Machine>(version: u32) -> Vec<u8> {
-    [crc32c(name_of::<M>().as_bytes()).to_le_bytes(), version.to_le_bytes()].concat()
-}
-
-/// Checks that beginning, and returns the version and the rest.
-fn open<'a, M: Machine>(bytes: &'a [u8], what: &str) -> Result<(u32, &'a [u8]), String> {
-    let name = name_of::<M>();
-    let rest = bytes.strip_prefix(&crc32c(name.as_bytes()).to_le_bytes()).and_then(<[u8]>::split_first_chunk);
-    match rest.map(|(version, rest)| (u32::from_le_bytes(*version), rest)) {
-        None => Err(format!("found a {what} of another state machine, expected one of {name}")),
-        Some((version, _)) if version > M::VERSION => {
-            Err(format!("found a {what} of version {version} of {name}, expected at most {}", M::VERSION))
-        }
-        Some(opened) => Ok(opened),
+impl<M: Machine> Surveyed for Typed<M> {
+    fn board(&self) -> &Arc<Board> {
+        &self.shared.board
     }
-}
 
-fn read_command<M: Machine>(bytes: &[u8]) -> Result<M::Command, String> {
-    let (version, value) = open::<M>(bytes, "command")?;
-    let unreadable = |why: &str| format!("found a command that version {} of {} cannot read ({why})", M::VERSION, name_of::<M>());
-    let command = decode(value).map_err(|why| unreadable(&why))?;
-    // Serde skips fields that it does not know. They come from a newer release whose author forgot to raise the version.
-    if version == M::VERSION && encode(&command, Vec::with_capacity(value.len())).is_ok_and(|again| again.len() < value.len()) {
-        return Err(unreadable("it has unknown fields"));
-    }
-    Ok(command)
-}
-
-fn answer(value: &impl Serialize) -> Bytes {
-    encode(value, vec![0]).map_or_else(|why| no_answer(&format!("its answer cannot be encoded: {why}")), Bytes::from)
-}
-
-fn no_answer(why: &str) -> Bytes {
-    [&[1], why.as_bytes()].concat().into()
-}
-
-/// Appends a value to some bytes.
-fn encode(value: &impl Serialize, mut bytes: Vec<u8>) -> Result<Vec<u8>, String> {
-    match ciborium::into_writer(value, &mut bytes) {
-        Ok(()) => Ok(bytes),
-        Err(ciborium::ser::Error::Value(why)) => Err(why),
-        Err(ciborium::ser::Error::Io(why)) => Err(why.to_string()),
-    }
-}
-
-fn decode<T: DeserializeOwned>(mut bytes: &[u8]) -> Result<T, String> {
-    use ciborium::de::Error;
-    match ciborium::from_reader(&mut bytes) {
-        Ok(value) if bytes.is_empty() => Ok(value),
-        Err(Error::Semantic(_, why)) => Err(why),
-        Err(Error::RecursionLimitExceeded) => Err("it is nested too deeply".to_owned()),
-        Ok(_) | Err(Error::Io(_) | Error::Syntax(_)) => Err("it is not one value in CBOR".to_owned()),
+    fn sample(&self, at: LogIndex, applied: LogIndex) {
+        let unchanged_since = self.unchanged_since.get().unwrap_or(applied);
+        self.unchanged_since.set(Some(unchanged_since));
+        let Some(state) = self.state().filter(|_| unchanged_since <= at) else { return };
+        self.shared.board.offer_sample(at, &|| -> Sample {
+            let pieces = state.pieces();
+            if pieces.len() > FEW_PIECES {
+                // Members may cut equal states into different pieces.
+                return Box::new(|| on_large_stack(|| fingerprint(&merged(pieces)?)));
+            }
+            let whole = fingerprint(state);
+            Box::new(|| whole)
+        });
     }
 }

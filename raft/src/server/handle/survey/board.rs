@@ -1,0 +1,220 @@
+//! The facts that a member's state machine, its driver and its survey share.
+//!
+//! Not here: the decisions behind them ([`super::levels`], [`super::states`]).
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Mutex, OnceLock};
+
+use bytes::Bytes;
+use tokio::sync::Notify;
+
+use super::Level;
+use crate::server::gate::{Check, Gate, Passage};
+use crate::server::handle::encoding::Format;
+use crate::server::handle::typed::layout::no_answer;
+use crate::server::tasks::lock;
+use crate::status::{Gossip, Status};
+use crate::types::{LocalTime, LogIndex, NodeId};
+
+/// Finishes the fingerprint of a state, without the state machine.
+pub type Sample = Box<dyn FnOnce() -> Result<u64, String> + Send>;
+
+/// A state machine with types, as the survey sees it.
+pub trait Surveyed {
+    /// The board of its member.
+    fn board(&self) -> &Arc<Board>;
+
+    /// Offers the board a sample, if the state is still that of the entry `at`. The state includes no entry after `applied`.
+    fn sample(&self, at: LogIndex, applied: LogIndex);
+}
+
+/// The shared facts. An ordinary command only reads atomics here.
+pub struct Board {
+    /// The level that this member reads.
+    pub(super) own: Level,
+    level_of: fn(&[u8]) -> Option<Level>,
+    to_first_format: fn(&mut Bytes),
+    /// The highest level of any command or snapshot that this member has read. Every member needs it, so it is always allowed.
+    used: (AtomicU32, AtomicBool),
+    /// The entry at which a sample is wanted, or 0.
+    sample_due: AtomicU64,
+    is_encoding: AtomicBool,
+    pub(super) facts: Mutex<Facts>,
+    /// Notified when a request waits for the next round.
+    pub(super) hurry: Notify,
+    pub(super) clock: OnceLock<Box<dyn Fn() -> LocalTime + Send + Sync>>,
+}
+
+#[derive(Default)]
+pub(super) struct Facts {
+    /// The level that all members read; `None` for a state machine without a handle.
+    pub agreed: Option<Level>,
+    /// The number of changes of the members that no round has looked at yet.
+    pub doubts: u64,
+    /// True if something was refused for its format.
+    pub wants_second_format: bool,
+    pub compare_at: Option<LogIndex>,
+    /// A sample that is not finished, with the time that it has taken so far.
+    pub offered: Option<(LogIndex, Sample, u64)>,
+    pub sample: Option<(LogIndex, u64)>,
+    /// The earliest time at which this member orders another comparison.
+    pub rests_until: LocalTime,
+    pub differing: BTreeMap<NodeId, LogIndex>,
+    snapshot_refusal: Option<String>,
+    check: Option<Check>,
+}
+
+/// The status shows work on a snapshot as long as this value lives.
+pub struct Encoding<'a>(&'a AtomicBool);
+
+impl Drop for Encoding<'_> {
+    fn drop(&mut self) {
+        self.0.store(false, Relaxed);
+    }
+}
+
+impl Board {
+    pub(in crate::server::handle) fn new(
+        version: u32,
+        level_of: fn(&[u8]) -> Option<Level>,
+        to_first_format: fn(&mut Bytes),
+    ) -> Self {
+        Self {
+            own: Level::new(version, true),
+            level_of,
+            to_first_format,
+            used: (version.min(Level::FIRST.version).into(), false.into()),
+            sample_due: AtomicU64::new(0),
+            is_encoding: AtomicBool::new(false),
+            facts: Mutex::default(),
+            hurry: Notify::new(),
+            clock: OnceLock::new(),
+        }
+    }
+
+    pub(super) fn used(&self) -> Level {
+        Level::new(self.used.0.load(Relaxed), self.used.1.load(Relaxed))
+    }
+
+    /// The level that this member may write.
+    pub(super) fn level(&self) -> Level {
+        lock(&self.facts).agreed.unwrap_or(self.own).max(self.used())
+    }
+
+    pub(in crate::server::handle) fn note_use(&self, level: Level) {
+        if !self.used().covers(level) {
+            self.used.0.fetch_max(level.version, Relaxed);
+            self.used.1.fetch_or(level.format == Format::Second, Relaxed);
+        }
+    }
+
+    /// Returns whether a snapshot may be written, given its format or the reason why it has none. Keeps the reason of a refusal.
+    pub(in crate::server::handle) fn allow_snapshot(&self, format: Result<Format, &String>) -> bool {
+        let refusal = match format {
+            Ok(format) if self.allows(Level { format, ..self.own }) => None,
+            Ok(_) => Some("they wait until all members are upgraded".to_owned()),
+            Err(why) => Some(format!("the state cannot be encoded and decoded again ({why}); correct its type")),
+        };
+        let facts = &mut *lock(&self.facts);
+        facts.snapshot_refusal = refusal;
+        facts.snapshot_refusal.is_none()
+    }
+
+    fn allows(&self, needed: Level) -> bool {
+        let level = self.level();
+        if !level.covers(needed) {
+            lock(&self.facts).wants_second_format |= needed.format > level.format;
+            self.hurry.notify_one();
+        }
+        level.covers(needed)
+    }
+
+    pub(in crate::server::handle) fn encoding(&self) -> Encoding<'_> {
+        self.is_encoding.store(true, Relaxed);
+        Encoding(&self.is_encoding)
+    }
+
+    pub(in crate::server::handle) fn order_check(&self, check: Check) {
+        lock(&self.facts).check = Some(check);
+    }
+
+    pub(super) fn order_sample(&self, at: LogIndex) {
+        self.sample_due.store(at.0, Relaxed);
+    }
+
+    pub(in crate::server::handle) fn sample_due(&self) -> Option<LogIndex> {
+        Some(LogIndex(self.sample_due.load(Relaxed))).filter(|due| due.0 > 0)
+    }
+
+    /// Takes a sample, if it is still wanted. It changes nothing, so its panic must not halt the member.
+    pub(in crate::server::handle) fn offer_sample(&self, at: LogIndex, take: &dyn Fn() -> Sample) {
+        if let (Some(now), Ok(_)) = (self.clock.get(), self.sample_due.compare_exchange(at.0, 0, Relaxed, Relaxed)) {
+            let (began, sample) = (now(), catch_unwind(AssertUnwindSafe(take)));
+            let offered = sample.ok().map(|sample| (at, sample, now().0.saturating_sub(began.0)));
+            lock(&self.facts).offered = offered;
+        }
+    }
+}
+
+impl Gate for Board {
+    fn for_command(&self, command: &[u8]) -> Passage {
+        let Some(needed) = (self.level_of)(command) else { return Passage::Unreadable };
+        if self.used().covers(needed) {
+            return Passage::Open;
+        }
+        if lock(&self.facts).doubts > 0 {
+            self.hurry.notify_one();
+            return Passage::Undecided;
+        }
+        if self.allows(needed) { Passage::Open } else { Passage::TooNew }
+    }
+
+    fn for_snapshot(&self) -> Passage {
+        if self.allows(Level::new(self.own.version, false)) { Passage::Open } else { Passage::TooNew }
+    }
+
+    fn compares_states(&self) -> bool {
+        true
+    }
+
+    fn doubt_members(&self) {
+        lock(&self.facts).doubts += 1;
+        self.hurry.notify_one();
+    }
+
+    fn take_check(&self) -> Option<Check> {
+        lock(&self.facts).check.take()
+    }
+
+    fn snapshot_refusal(&self) -> Option<String> {
+        lock(&self.facts).snapshot_refusal.clone()
+    }
+
+    fn no_answer(&self, why: &str) -> Option<Bytes> {
+        Some(no_answer(why))
+    }
+
+    fn for_older_client(&self, answer: &mut Bytes) {
+        (self.to_first_format)(answer);
+    }
+
+    fn add_to(&self, status: &mut Status) {
+        let level = self.level();
+        let Facts { compare_at, sample, ref differing, .. } = *lock(&self.facts);
+        (status.version, status.cluster_version) = (Some(self.own.version), Some(level.version));
+        status.gossip = Gossip { writes_second_format: level.format == Format::Second, compare_at, sample };
+        status.members.iter_mut().for_each(|member| member.differs_at = differing.get(&member.id).copied());
+        if self.is_encoding.load(Relaxed) {
+            status.snapshot_bytes_done.get_or_insert(0);
+        }
+    }
+}
+
+impl fmt::Debug for Board {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Board({:?})", self.own)
+    }
+}

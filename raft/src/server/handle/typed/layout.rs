@@ -1,0 +1,73 @@
+//! The bytes around the values of a [`Machine`].
+//!
+//! ```text
+//!  a command or query:   4 bytes CRC-32C of the name | 4 bytes version | the value
+//!  an answer:            0 | the value,  or  1 | the reason why there is none
+//!  a snapshot:           a first part with that beginning and 8 bytes of digest; further parts with the state
+//!  one in pieces:        the same first part and a byte 1; each further part is one piece
+//! ```
+//!
+//! Numbers are little-endian. Commands and snapshots stay on disks, so this layout never changes.
+//! Not here: the bytes of a value (`handle/encoding`).
+
+use bytes::Bytes;
+
+use crate::checksum::crc32c;
+use crate::server::handle::Machine;
+use crate::server::handle::encoding::{Format, decode, decode_strictly, encode, encode_as, encoded_len};
+use crate::server::handle::survey::Level;
+use crate::server::handle::type_name::name_of;
+
+/// The beginning of a command or a snapshot.
+pub fn stamp(name: &str, version: u32) -> Vec<u8> {
+    [crc32c(name.as_bytes()).to_le_bytes(), version.to_le_bytes()].concat()
+}
+
+/// Checks that beginning, and returns the version and the rest.
+pub(super) fn open<'a, M: Machine>(bytes: &'a [u8], what: &str) -> Result<(u32, &'a [u8]), String> {
+    let name = name_of::<M>();
+    let rest = bytes.strip_prefix(&crc32c(name.as_bytes()).to_le_bytes()).and_then(<[u8]>::split_first_chunk);
+    match rest.map(|(version, rest)| (u32::from_le_bytes(*version), rest)) {
+        None => Err(format!("found a {what} of another state machine, expected one of {name}")),
+        Some((version, _)) if version > M::VERSION => {
+            Err(format!("found a {what} of version {version} of {name}, expected at most {}", M::VERSION))
+        }
+        Some(opened) => Ok(opened),
+    }
+}
+
+/// Returns a command, and the level that its readers need.
+pub(super) fn read_command<M: Machine>(bytes: &[u8]) -> Result<(M::Command, Level), String> {
+    let (version, value) = open::<M>(bytes, "command")?;
+    let unreadable = |why: &str| format!("found a command that version {} of {} cannot read ({why})", M::VERSION, name_of::<M>());
+    let (command, format) = (decode_strictly(value).map_err(|why| unreadable(&why))?, Format::of(value));
+    // Serde skips fields that it does not know. They come from a newer release whose author forgot to raise the version.
+    if version == M::VERSION && encoded_len(format, &command).is_ok_and(|again| again < value.len()) {
+        return Err(unreadable("it has unknown fields"));
+    }
+    Ok((command, Level { version, format }))
+}
+
+pub(super) fn answer<M: Machine>(value: &M::Answer) -> Bytes {
+    encode(value, vec![0]).map_or_else(|why| no_answer(&format!("its answer cannot be encoded: {why}")), Bytes::from)
+}
+
+pub fn no_answer(why: &str) -> Bytes {
+    [&[1], why.as_bytes()].concat().into()
+}
+
+pub(super) fn read_answer<M: Machine>(answer: &[u8]) -> Result<M::Answer, String> {
+    match answer.split_first() {
+        Some((0, value)) => decode(value).map_err(|why| format!("its answer cannot be decoded: {why}")),
+        Some((1, why)) => Err(String::from_utf8_lossy(why).into_owned()),
+        _ => Err(format!("found an answer of another state machine, expected one of {}", name_of::<M>())),
+    }
+}
+
+/// Rewrites an answer as a release with only the first format would have given it.
+pub(super) fn to_first_format<M: Machine>(answer: &mut Bytes) {
+    if matches!(answer.split_first(), Some((0, value)) if Format::of(value) != Format::First) {
+        let first = read_answer::<M>(answer).and_then(|value| encode_as(Format::First, &value, vec![0]));
+        *answer = first.map_or_else(|why| no_answer(&why), Bytes::from);
+    }
+}
