@@ -87,6 +87,7 @@ async fn one_address_is_enough_to_replace_a_voter_and_the_learner_of_a_failed_jo
     let hosts = hosts::<5>();
     let [a, _b, c] = three::<Notes>(&hosts).await;
     drop(started(hosts[3].builder::<Notes>().join("a:1").learner()).await);
+    // The join waits for the voter only, so the learner must fall silent first.
     tokio::time::sleep(SHORT).await;
     drop(c);
     let _new = hosts[4].start::<Notes>(&["a:1"]).await;
@@ -123,9 +124,12 @@ async fn a_wiped_member_takes_its_place_under_another_spelling() {
 async fn a_join_without_a_quorum_names_the_remedy_and_later_finds_a_member_that_has_moved() {
     let mut hosts = hosts::<3>();
     let mut rafts = cluster::<Notes>(&hosts[..2], |builder| builder).await;
+    // This start leaves a folder with the present addresses, and no member knows the node.
+    let unasked = hosts[2].builder::<Notes>().join("a:1").wait_until_added().join_within(5 * SHORT).start().await;
+    assert_says(unasked.unwrap_err(), "nobody has added it");
     drop(rafts.pop());
     eventually("the leader steps down", || rafts[0].status().leader.is_none()).await;
-    let failed = hosts[2].builder::<Notes>().join("a:1").join_within(10 * SHORT).start().await.unwrap_err();
+    let failed = hosts[2].builder::<Notes>().join("a:1").join_within(SHORT).start().await.unwrap_err();
     assert_says(failed, "`squallctl wal revive`");
     drop(rafts);
     hosts[..2].iter_mut().for_each(|host| host.address = host.address.replace(":1", ":2"));

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
 
 use crate::membership::is_address;
@@ -59,7 +59,9 @@ impl PeersFile {
         if edited.is_empty() && present != self.known && status.member(status.id).is_some() {
             let text = String::from_iter(present.iter().map(|(node, address)| format!("{node} {address}\n")));
             let next = self.path.with_extension("new");
-            let written = fs::write(&next, [HEAD, &text].concat()).and_then(|()| fs::rename(&next, &self.path));
+            let written = super::private::create(&next)
+                .and_then(|mut file| file.write_all([HEAD, &text].concat().as_bytes()))
+                .and_then(|()| fs::rename(&next, &self.path));
             written.map_err(|error| format!("{}: cannot be written: {error}", self.path.display()))?;
             self.known = present;
         }

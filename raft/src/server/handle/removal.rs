@@ -17,11 +17,9 @@ use crate::types::{LogIndex, NodeId};
 /// Time limit for the peer's answer.
 const ANSWER_NS: u64 = 2_000_000_000;
 
-/// The last configuration of a log, after the index of its entry.
-type Latest<'a> = (LogIndex, &'a Configuration);
-
 impl<M: Replicated, E: Env> Inner<M, E> {
-    /// Notes the removal of this member, if the peer that has answered with this status can prove it.
+    /// Notes the removal of this member, if the peer that has answered with this status can prove it. The peer must be
+    /// [kin](crate::server::bond::are_kin), or its indexes mean nothing here.
     pub(super) async fn ask_about_removal(&self, peer: &Status, address: &str) {
         if !self.has_joined() || self.hub.is_removed() || peer.member(self.id).is_some() {
             return;
@@ -32,10 +30,11 @@ impl<M: Replicated, E: Env> Inner<M, E> {
         let Ok(shared) = self.running() else { return };
         let is_proved = shared.look(|node| {
             node.core().is_some_and(|core| {
-                let own = core.present_members();
+                let (own_since, own) = core.present_members();
                 // A crash may have taken the entry that added it. A peer that lacks this entry, too, proves nothing.
-                let was_added = own.1.contains(self.id) || core.members_at(LogIndex(own.0.0.saturating_sub(1))).contains(self.id);
-                was_added && proves_removal(self.id, own, peer, (since, &members))
+                let was_added =
+                    own.contains(self.id) || core.members_at(LogIndex(own_since.0.saturating_sub(1))).contains(self.id);
+                was_added && proves_removal(self.id, own_since, peer, since, &members)
             })
         });
         if is_proved {
@@ -45,12 +44,11 @@ impl<M: Replicated, E: Env> Inner<M, E> {
     }
 }
 
-fn proves_removal(me: NodeId, (own_since, own): Latest<'_>, peer: &Status, (since, members): Latest<'_>) -> bool {
+/// `own_since` and `since` are the entries of the last configurations of this member and of the peer.
+fn proves_removal(me: NodeId, own_since: LogIndex, peer: &Status, since: LogIndex, members: &Configuration) -> bool {
     // The first members of a node stem from its settings, and from no entry.
     let is_committed = LogIndex(0) < since && since <= peer.commit_index && members.contains(peer.id);
-    // A cluster that was founded anew under the same id has other members, and its indexes mean nothing here.
-    let is_same_history = own.members().into_iter().any(|member| members.contains(member));
-    is_committed && is_same_history && own_since <= since && !members.contains(me)
+    is_committed && own_since <= since && !members.contains(me)
 }
 
 #[cfg(test)]
@@ -58,11 +56,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_later_committed_configuration_of_the_same_history_is_proof() {
+    fn only_a_later_committed_configuration_is_proof() {
         let voters = |ids: [u64; 3]| Configuration::of_voters(ids.map(NodeId)).expect("three voters");
         let proves = |own_since, ids, since, commit| {
             let peer = Status { id: NodeId(4), commit_index: LogIndex(commit), ..Status::default() };
-            proves_removal(NodeId(1), (LogIndex(own_since), &voters([1, 2, 3])), &peer, (LogIndex(since), &voters(ids)))
+            proves_removal(NodeId(1), LogIndex(own_since), &peer, LogIndex(since), &voters(ids))
         };
         assert!(proves(10, [2, 3, 4], 20, 20));
         assert!(!proves(10, [1, 3, 4], 20, 20), "it is a member");
@@ -70,6 +68,5 @@ mod tests {
         assert!(!proves(10, [2, 3, 4], 5, 9), "the peer is behind");
         assert!(!proves(0, [2, 3, 4], 0, 9), "these are the peer's settings");
         assert!(!proves(10, [2, 3, 5], 20, 20), "the peer still joins");
-        assert!(!proves(10, [4, 5, 6], 20, 20), "another cluster has the same id");
     }
 }

@@ -12,10 +12,11 @@ use std::time::Duration;
 use super::{Inner, Replicated, nanos};
 use crate::membership::Change;
 use crate::node::request::Request;
+use crate::server::bond::are_kin;
 use crate::server::cluster::Failure;
 use crate::server::env::Env;
 use crate::server::files::PeersFile;
-use crate::server::probe::member_at;
+use crate::server::probe::{self, Question};
 use crate::server::work_thread::WorkThread;
 use crate::status::{Breaker, Status};
 use crate::types::NodeId;
@@ -83,18 +84,18 @@ impl Upkeep {
     async fn look_for_members<M: Replicated, E: Env>(&self, inner: &Inner<M, E>, own: &Status) {
         let known = own.members.iter().filter_map(|member| member.address.as_ref());
         let addresses = BTreeSet::from_iter(self.list.iter().chain(known).filter(|address| **address != inner.address));
-        for address in addresses {
-            let Ok(theirs) = member_at(&inner.env, address, Some(own.cluster)).await else { continue };
-            if theirs.id == own.id {
+        let seen = probe::survey(&inner.env, &Vec::from_iter(addresses.into_iter().cloned()), &Question::for_status()).await;
+        for (address, theirs) in probe::answers(&seen) {
+            if theirs.id == own.id || !are_kin(own, theirs) {
                 continue;
             }
-            inner.ask_about_removal(&theirs, address).await;
-            for (member, address) in working_addresses(&theirs, address).filter(|(id, _)| *id != own.id && !reaches(own, *id)) {
+            inner.ask_about_removal(theirs, address).await;
+            for (member, address) in working_addresses(theirs, address).filter(|(id, _)| *id != own.id && !reaches(own, *id)) {
                 inner.hear_address(member, address);
             }
             // The log of a node that is no member does not lead its client to the leader.
             if !inner.has_joined() || own.is_removed {
-                working_addresses(&theirs, address).for_each(|(member, address)| inner.client.know(member, address));
+                working_addresses(theirs, address).for_each(|(member, address)| inner.client.know(member, address));
             }
         }
     }
