@@ -2,7 +2,7 @@
 //!
 //! Read next: [`super::problems`] judges the answers.
 
-use std::net::SocketAddr;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use squall_raft::server::network::Standard;
@@ -10,10 +10,7 @@ use squall_raft::{Failure, NodeId, Status};
 
 use super::Client;
 
-/// How often a load balancer is asked for each member. One that picks at random then rarely misses a member.
-const ASKS_PER_MEMBER: usize = 8;
-
-/// The time limit for all those questions.
+/// The time limit for further questions to load balancers.
 const BALANCER_TIME: Duration = Duration::from_secs(3);
 
 /// The answers of all nodes. The first one decides which cluster is shown.
@@ -91,11 +88,11 @@ impl Census {
         }
     }
 
-    /// An address that is not the node's own may lead to another node each time.
+    /// An address that is not the node's own may lead to another node each time. One round for each member rarely misses one.
     async fn ask_balancers(&mut self, env: &Standard) {
         let indirect = self.heard.iter().filter(|(at, status)| own_address(status) != Some(at));
-        let indirect = Vec::from_iter(indirect.map(|(at, _)| at.clone()));
-        for _ in 0..ASKS_PER_MEMBER * self.rows().len() {
+        let indirect = BTreeSet::from_iter(indirect.map(|(at, _)| at.clone()));
+        for _ in 0..self.rows().len() {
             for at in &indirect {
                 let answers = Client::statuses_at(env.clone(), at).await;
                 self.note(at, answers.into_iter().filter(|(_, status)| status.is_ok()).collect());
@@ -105,20 +102,16 @@ impl Census {
 
     /// Takes the answers of all addresses of one name.
     pub fn note(&mut self, name: &str, answers: Vec<(String, Result<Status, Failure>)>) {
-        // A name such as `localhost` has addresses of both IP versions, and a member listens on one.
-        let is_ipv6 = |address: &str| address.parse().is_ok_and(|address: SocketAddr| address.is_ipv6());
-        let versions = Vec::from_iter(answers.iter().filter(|(_, status)| status.is_ok()).map(|(at, _)| is_ipv6(at)));
+        let is_silent = answers.iter().all(|(_, status)| status.is_err());
         for (at, status) in answers {
             match status {
                 Ok(status) => {
                     self.answered.push((name.to_owned(), format!("node {} of cluster {}", status.id, status.cluster)));
                     if !self.heard.iter().any(|(_, known)| is_one_process(known, &status)) {
-                        self.heard.push((if versions.len() == 1 { name.to_owned() } else { at }, status));
+                        self.heard.push((at, status));
                     }
                 }
-                Err(why) if versions.is_empty() => self.silent.push((name.to_owned(), why.to_string())),
-                Err(why) if versions.contains(&is_ipv6(&at)) => self.silent.push((at, why.to_string())),
-                Err(_) => {}
+                Err(why) => self.silent.push((if is_silent { name.to_owned() } else { at }, why.to_string())),
             }
         }
     }

@@ -121,7 +121,7 @@ fn lost_quorum(census: &Census) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use squall_raft::{Applying, ClusterId, Failure, LogIndex, Machine, NodeId, Raft};
+    use squall_raft::{Applying, ClusterId, LogIndex, Machine, NodeId, Raft};
 
     use super::*;
 
@@ -172,13 +172,5 @@ mod tests {
         assert!(said([&one, &one]).ends_with("at entry 5"));
         one.start = Some(1);
         assert_eq!(said([&one, &one]), "");
-    }
-
-    #[tokio::test]
-    async fn a_silent_address_of_a_name_counts_unless_its_ip_version_is_unused() {
-        let (mut census, refused) = (Census::default(), |at: &str| (at.to_owned(), Err(Failure::Address("refused".to_owned()))));
-        census
-            .note("a:1", vec![refused("[::1]:1"), ("127.0.0.1:1".to_owned(), Ok(alone(1, "a:1").await)), refused("127.0.0.2:1")]);
-        assert_eq!(all(&census), ["no member answers at 127.0.0.2:1: refused"]);
     }
 }

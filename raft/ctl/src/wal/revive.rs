@@ -25,6 +25,9 @@ use crate::{Refused, shell};
 const WARNING: &str = "WARNING: this is only for a cluster that has lost most of its members for ever. If they return, there are two \
                        clusters, and both accept writes. Never start a member of the old cluster again.";
 
+const WARNING_OF_CUT: &str = "WARNING: if any member has applied the entries that are left out, acknowledged writes are lost. Stop \
+                              all members of the old cluster, and never start one again.";
+
 /// The arguments of the command.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Wanted<'a> {
@@ -237,7 +240,7 @@ fn describe(survivor: &Survivor, log: &Path, left_out: &str) -> String {
         );
     }
     out += "what this member had not got yet is lost, even if clients were told that it is done\n";
-    out + WARNING + "\n"
+    out + if left_out.is_empty() { WARNING } else { WARNING_OF_CUT } + "\n"
 }
 
 fn members(members: &Configuration) -> String {
