@@ -3,25 +3,37 @@
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail as tests do")]
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType};
-use serde::{Deserialize, Serialize};
+use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair, SanType, date_time_ymd};
+use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 use squall_raft::server::network::Tls;
 use squall_raft::{Applying, Builder, Machine, Raft};
 
 const LONG: Duration = Duration::from_secs(90);
 
+/// A command that panics.
+const POISON: u64 = 666;
+
+/// A sum that cannot be written.
+const UNWRITABLE: u64 = 13;
+
+fn write_sum<S: Serializer>(sum: &u64, to: S) -> Result<S::Ok, S::Error> {
+    if *sum == UNWRITABLE { Err(serde::ser::Error::custom("an unlucky sum")) } else { to.serialize_u64(*sum) }
+}
+
 #[derive(Default, Serialize, Deserialize)]
-struct Counter(u64);
+struct Counter(#[serde(serialize_with = "write_sum")] u64);
 
 impl Machine for Counter {
     type Command = u64;
     type Answer = u64;
     fn apply(&mut self, add: u64, _: &Applying) -> u64 {
+        assert_ne!(add, POISON, "a planned panic");
         self.0 += add;
         self.0
     }
@@ -44,19 +56,37 @@ impl Desk {
         builder.tune(|config| config.log.segment_bytes = 1 << 20)
     }
 
-    /// Runs the program, checks its exit code, and returns standard output followed by standard error.
-    async fn ctl(&self, code: i32, line: &str) -> String {
+    /// Runs the program, and returns its exit code, and standard output followed by standard error.
+    async fn run(&self, line: &str) -> (Option<i32>, String) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_squallctl"));
         command.current_dir(&self.0).args(line.split_whitespace());
         let output = tokio::task::spawn_blocking(move || command.output().unwrap()).await.unwrap();
-        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert_eq!(output.status.code(), Some(code), "{line}: {said}");
+        (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    }
+
+    async fn ctl(&self, code: i32, line: &str) -> String {
+        let (found, said) = self.run(line).await;
+        assert_eq!(found, Some(code), "{line}: {said}");
         said
     }
 
     async fn says(&self, code: i32, line: &str, words: &str) {
         let said = self.ctl(code, line).await;
         assert!(said.contains(words), "{line}: found `{said}`, expected `{words}` in it");
+    }
+
+    /// Asks for the status until it has these words.
+    async fn comes_to_say(&self, at: &str, words: &str) -> String {
+        let until = tokio::time::Instant::now() + LONG;
+        loop {
+            let (code, said) = self.run(&format!("status {at}")).await;
+            if said.contains(words) {
+                assert_eq!(code, Some((words != "no problems").into()), "{said}");
+                return said;
+            }
+            assert!(tokio::time::Instant::now() < until, "found `{said}`, expected `{words}` in it");
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
     }
 
     async fn json(&self, code: i32, line: &str) -> Value {
@@ -135,6 +165,7 @@ async fn a_backup_and_a_survivor_each_begin_a_new_cluster() {
         let second = start(desk.member(&format!("beside-{name}")).join(first.address())).await;
         assert_eq!(second.read(|counter| counter.0).await, Ok(sum));
     }
+    ["a", "monday", "restored", "revived"].iter().for_each(|name| assert_private(&desk.0.join(name)));
 }
 
 #[tokio::test]
@@ -144,11 +175,16 @@ async fn with_tls_nobody_reads_joins_or_changes_members_without_the_right() {
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     let authority = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
     fs::write(desk.0.join("ca.pem"), authority.pem()).unwrap();
-    for (role, name) in [("member", "a"), ("member", "b"), ("operator", "ada"), ("client", "shop")] {
+    let issue = |role: &str, name: &str, days: u64| {
         let (mut params, key) = (CertificateParams::default(), KeyPair::generate().unwrap());
+        params.not_after =
+            date_time_ymd(1970, 1, 1) + std::time::UNIX_EPOCH.elapsed().unwrap() + Duration::from_secs(days * 86_400);
         params.subject_alt_names.push(SanType::URI(format!("squall:{role}:{name}").try_into().unwrap()));
         fs::write(desk.0.join(format!("{name}.pem")), params.signed_by(&key, &authority).unwrap().pem()).unwrap();
         fs::write(desk.0.join(format!("{name}.key")), key.serialize_pem()).unwrap();
+    };
+    for (role, name) in [("member", "a"), ("member", "b"), ("operator", "ada"), ("client", "shop")] {
+        issue(role, name, 365);
     }
     let file = |name: &str, ending: &str| desk.0.join(format!("{name}.{ending}"));
     let tls = |name| Tls::from_files(file("ca", "pem"), file(name, "pem"), file(name, "key")).unwrap();
@@ -173,5 +209,102 @@ async fn with_tls_nobody_reads_joins_or_changes_members_without_the_right() {
     for order in ["backup stolen".to_owned(), "hand-over".to_owned(), format!("remove {}", b.id())] {
         desk.says(1, &format!("{order} {}", by("shop")), "it needs an operator or a member").await;
     }
+    for (role, name) in [("member", "b"), ("operator", "ada")] {
+        issue(role, name, 5);
+        desk.comes_to_say(&by("ada"), &format!("{name}.pem: the certificate of {role} {name} expires within 5 days")).await;
+        issue(role, name, 365);
+        desk.comes_to_say(&by("ada"), "no problems").await;
+    }
     desk.says(0, &format!("remove {} {}", b.id(), by("ada")), "is no member any more").await;
+}
+
+fn assert_private(path: &Path) {
+    // A running member may have removed the file.
+    let mode = path.metadata().map_or(0, |found| found.permissions().mode());
+    assert_eq!(mode & 0o077, 0, "{} has mode {mode:o}", path.display());
+    path.read_dir().into_iter().flatten().for_each(|entry| assert_private(&entry.unwrap().path()));
+}
+
+#[tokio::test]
+async fn a_folder_that_existed_keeps_its_mode_and_gets_private_files() {
+    let desk = Desk::new("modes");
+    fs::set_permissions(&desk.0, fs::Permissions::from_mode(0o755)).unwrap();
+    let a = start(desk.member("")).await;
+    fs::write(desk.0.join("monday.unfinished"), "left by an interrupted backup").unwrap();
+    desk.ctl(0, &format!("backup monday --at {}", a.address())).await;
+    assert_eq!(desk.0.metadata().unwrap().permissions().mode() & 0o777, 0o755);
+    desk.0.read_dir().unwrap().for_each(|entry| assert_private(&entry.unwrap().path()));
+}
+
+#[tokio::test]
+async fn status_asks_all_given_addresses() {
+    let desk = Desk::new("split");
+    let (a, other) = tokio::join!(start(desk.member("a")), start(desk.member("other")));
+    let b = start(desk.member("b").join(a.address())).await;
+    let c = start(desk.member("c").join(a.address()).learner().keep_running_when_removed()).await;
+    let with = |second: &Raft<Counter>| format!("--at {},{}", a.address(), second.address());
+    desk.comes_to_say(&with(&b), "no problems").await;
+    let said = desk.comes_to_say(&with(&other), "split: found two clusters, expected one").await;
+    assert!(said.contains(&format!("cluster {} at {}", other.status().cluster, other.address())), "{said}");
+    other.shutdown().await.unwrap();
+    desk.comes_to_say(&with(&other), &format!("no member answers at {}", other.address())).await;
+    a.remove(c.id()).await.unwrap();
+    desk.comes_to_say(&with(&c), &format!("node {} at {} is no member", c.id(), c.address())).await;
+    b.shutdown().await.unwrap();
+    let said = desk.comes_to_say(&with(&b), "no quorum: found 1 of 2 voters").await;
+    assert!(said.contains("`squallctl wal revive`") && !said.contains("no member answers"), "{said}");
+}
+
+#[tokio::test]
+async fn status_finds_a_second_cluster_behind_a_balancer() {
+    let desk = Desk::new("balancer");
+    let (a, b) = tokio::join!(start(desk.member("a")), start(desk.member("b")));
+    let balancer = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let (at, backends) = (format!("--at {}", balancer.local_addr().unwrap()), [&a, &b].map(|node| node.address().to_owned()));
+    tokio::spawn(async move {
+        for backend in backends.iter().cycle() {
+            let (mut near, mut far) =
+                (balancer.accept().await.unwrap().0, tokio::net::TcpStream::connect(backend).await.unwrap());
+            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut near, &mut far).await });
+        }
+    });
+    desk.comes_to_say(&at, "split: found two clusters").await;
+}
+
+#[tokio::test]
+async fn a_command_that_panics_is_left_out_of_a_new_cluster() {
+    let desk = Desk::new("poison");
+    let a = start(desk.member("a")).await;
+    a.apply(40).await.unwrap();
+    desk.ctl(0, &format!("snapshot --at {}", a.address())).await;
+    a.apply(2).await.unwrap();
+    assert!(a.apply(POISON).await.is_err());
+    let halt = a.ended().await.to_string();
+    let entry = String::from_iter(halt.split_once("entry ").expect(&halt).1.chars().take_while(char::is_ascii_digit));
+    assert!(a.shutdown().await.is_err());
+
+    desk.says(2, "wal revive a --out new --before 2", "the snapshot includes all entries up to").await;
+    desk.says(2, "wal revive a --out new --before 9999", "the log ends with entry").await;
+    let revive = format!("wal revive a --out new --before {entry}");
+    desk.says(0, &revive, &format!("squallctl {revive} --unsafe-new-cluster")).await;
+    desk.says(0, &format!("{revive} --unsafe-new-cluster"), &format!("the entries {entry} to ")).await;
+    let first = start(desk.member("new")).await;
+    let second = start(desk.member("beside").join(first.address())).await;
+    assert_eq!(second.apply(1).await.unwrap().answer, 43);
+}
+
+#[tokio::test]
+async fn a_refused_snapshot_or_backup_tells_the_reason() {
+    let desk = Desk::new("refused");
+    let a = start(desk.member("a")).await;
+    let at = format!("--at {}", a.address());
+    a.apply(UNWRITABLE).await.unwrap();
+    for command in ["snapshot", "backup monday", "status"] {
+        desk.says(1, &format!("{command} {at}"), "an unlucky sum").await;
+    }
+    let status = &desk.json(1, &format!("status {at}")).await["members"][0]["status"];
+    assert_eq!((&status["problems"][0]["kind"], &status["version"]), (&"snapshot".into(), &Counter::VERSION.into()));
+    a.apply(1).await.unwrap();
+    desk.ctl(0, &format!("snapshot {at}")).await;
+    desk.comes_to_say(&at, "no problems").await;
 }

@@ -13,7 +13,7 @@ pub(super) use self::tending::tend;
 use super::{Inner, Replicated};
 use crate::node::{UnderWay, Work};
 use crate::server::env::Env;
-use crate::status::{Breaker, ProblemKind, Status};
+use crate::status::{Breaker, Kind, ProblemKind, Status};
 use crate::types::NodeId;
 
 /// The time between two looks.
@@ -67,9 +67,12 @@ impl Lags {
             })
         };
         let (Status { id, applied_index, commit_index, last_index, .. }, mut lines) = (status, Vec::new());
-        if lags(*id, applied_index.0, commit_index.0.saturating_sub(applied_index.0)) {
+        // A leader whose disk hangs steps down, unless it is the only voter. That one just commits nothing.
+        let votes_alone = status.members.iter().all(|member| member.id == *id || member.kind == Kind::Learner);
+        let due = if votes_alone { last_index } else { commit_index };
+        if lags(*id, applied_index.0, due.0.saturating_sub(applied_index.0)) {
             lines.push(format!(
-                "node {id} does not catch up: it has applied {applied_index} of {commit_index} committed entries; look for a slow \
+                "node {id} does not catch up: it has applied {applied_index} of {due} entries; look for a slow \
                  or blocked command or read, and at its disk"
             ));
         }

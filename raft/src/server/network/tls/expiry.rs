@@ -37,7 +37,6 @@ impl Period {
     /// The words for an end that is near or past.
     ///
     /// The warning begins with the last quarter of the period, because automatic renewal usually comes after two thirds or earlier.
-    /// The time is coarse, because each change of the words is logged.
     pub(super) fn warning(self, now_s: u64) -> Option<String> {
         let Some(left_s) = self.last_s.checked_sub(now_s) else { return Some("has expired".to_owned()) };
         let notice_s = (self.last_s.saturating_sub(self.first_s) / 4).clamp(10 * MINUTE_S, 30 * DAY_S);
