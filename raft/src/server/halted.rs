@@ -73,7 +73,7 @@ impl fmt::Display for Halted {
 }
 
 impl Halted {
-    /// The finding, if the member was started without its own log, and the engine's words name no remedy that the reader has.
+    /// The finding, if the member was started without its own log. It replaces the engine's words, which suit no handle.
     fn wrong_folder(&self) -> Option<String> {
         let place = self.folder.as_ref().map(|folder| format!(" in {}", folder.display())).unwrap_or_default();
         let reason = self.reason;
@@ -84,7 +84,8 @@ impl Halted {
                     format!("{reason}: found no log{place}, expected that of a member of cluster {cluster}; mount its volume")
                 }
             }),
-            _ if !self.has_handle => None,
+            // Its operator has sent the renewal already.
+            _ if !self.has_handle && reason == Objection::Renewed.reason() => None,
             _ => {
                 let findings = [
                     (Objection::OtherFolder, "another member knows this member with another folder"),

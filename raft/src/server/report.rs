@@ -152,7 +152,8 @@ pub(super) fn tell_of_wrong_address((node, peer): (NodeId, NodeId), address: &st
     tracing::warn!(
         target: "squall",
         node = node.0,
-        "the log names {address} as the address of node {peer}, which is not there: {trouble}; move the node, or correct its `advertise` (without a handle: send `Change::at`)"
+        "the log names {address} as the address of node {peer}, which is not there: {trouble}; move the node, \
+         or correct its `advertise` (without a handle: send `Change::at`)"
     );
 }
 

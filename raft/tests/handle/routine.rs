@@ -330,6 +330,32 @@ async fn a_backup_comes_from_another_member_if_the_leader_refuses() {
     assert_says(String::from_utf8_lossy(&download(first.client().unwrap()).await.unwrap()), "the last note");
 }
 
+#[derive(Default, Serialize, Deserialize)]
+struct Release<const V: u32>(String);
+
+impl<const V: u32> Machine for Release<V> {
+    type Command = String;
+    type Answer = ();
+    const VERSION: u32 = V;
+
+    fn apply(&mut self, note: String, _: &Applying) {
+        self.0 = note;
+    }
+}
+
+#[tokio::test]
+async fn a_backup_during_an_upgrade_is_one_that_the_older_version_reads() {
+    let (hosts, path) = (hosts::<2>(), folder("half-upgraded"));
+    let first = hosts[0].start::<Release<1>>(&[]).await;
+    let _old = started(hosts[1].builder::<Release<1>>().join("a:1").learner()).await;
+    first.apply("kept".into()).await.unwrap();
+    first.shutdown().await.unwrap();
+    let upgraded = hosts[0].start::<Release<2>>(&[]).await;
+    restore(&download(upgraded.client().unwrap()).await.unwrap()[..], Folder::open(&path).unwrap()).unwrap();
+    let restored = started(Raft::<Release<1>>::builder(path).join_within(LONG)).await;
+    assert_eq!(restored.read(|release| release.0.clone()).await.unwrap(), "kept");
+}
+
 #[tokio::test]
 async fn a_service_with_stores_of_its_own_starts_from_its_backup() {
     let ([host], old_log, old_snapshots) = (hosts(), MemLog::new(), MemSnapshots::new());
