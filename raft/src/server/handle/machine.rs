@@ -65,6 +65,7 @@ pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
 
     /// Work that each member does beside the state machine, such as a command when a time has passed. It begins after the start and
     /// is dropped when the member ends. Its handle does not keep the member running. [`Raft::env`] has its clock.
+    /// After a panic it begins again, with a growing pause, and the status names the panic.
     fn tend<E: Env>(raft: Raft<Self, E>) -> impl Future<Output = ()> + Send {
         drop(raft);
         async {}
