@@ -139,14 +139,12 @@ impl<'a> Census<'a> {
         if !self.is_listed() && !self.seen.is_empty() {
             return Err("the list does not reach this node, so it founds no cluster".to_owned());
         }
-        if self.silent().next().is_some() {
-            return Err(format!("a new cluster needs an answer from the whole list, {TOGETHER}"));
-        }
         match (self.expected, self.seen.iter().find(|seen| self.is_open(seen))) {
             (Some(expected), _) if nodes.len() < expected => {
                 Err(format!("found {} of the {expected} nodes that a new cluster needs, {TOGETHER}", nodes.len()))
             }
             (None, Some(open)) => Err(uncounted(&open.name)),
+            _ if self.silent().next().is_some() => Err(format!("a new cluster needs an answer from the whole list, {TOGETHER}")),
             _ => Ok(digest(nodes.iter().map(ToString::to_string))),
         }
     }

@@ -12,7 +12,7 @@
 //! Not here: the changes that make the node a member ([`super::joining`]).
 
 use core::net::SocketAddr;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::builder::Settings;
@@ -165,7 +165,7 @@ impl<E: Env> Search<'_, E> {
         let mut copies = census.others().filter(|(_, card)| (card.cluster, card.node) == (Some(record.cluster), record.me.node));
         if let Some((seen, copy)) = copies.find(|(_, copy)| *has_met_copy || !copy.told.yields) {
             // A supervisor starts this node again, also while the other one is down. Only a founder's folder could lead alone then.
-            if !copy.told.is_starting && !has_met_copy && record.is_founder() {
+            if !has_met_copy && record.is_founder() {
                 record::note_copy(self.env).await.map_err(Obstacle::Final)?;
             }
             let theirs = seen.status().map_or_else(|_| "starting".to_owned(), bond::side);
@@ -212,7 +212,7 @@ impl<E: Env> Search<'_, E> {
                     (_, Ok(status)) => format!("{}: {status}; ", seen.address),
                     (_, Err(why)) => format!("{why}; "),
                 };
-                Err(wait(format!("{}{}{why}", troubles(census), String::from_iter(seen.iter().map(told)))))
+                Err(wait(format!("{}{}{why}", troubles(census), String::from_iter(BTreeSet::from_iter(seen.iter().map(told))))))
             }
             Err(other) => Err(other),
         }
