@@ -158,6 +158,7 @@ where
             },
             Err(error) => match Denial::behind(&error) {
                 Some(cause) => Trouble::Denied { address, cause },
+                None if is_hang_up(&error) => Trouble::HungUp { address },
                 None => Trouble::Connect { address, error: error.to_string() },
             },
         };
@@ -166,6 +167,12 @@ where
         }
     }
     Err(trouble)
+}
+
+/// Returns whether the other side has ended the handshake of TLS, which is a part of the dial. A reset with words of its own is the
+/// network's refusal to connect.
+fn is_hang_up(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::UnexpectedEof || error.kind() == io::ErrorKind::ConnectionReset && error.get_ref().is_none()
 }
 
 /// Connects to the first of these addresses that accepts a connection.
