@@ -23,7 +23,9 @@ jobs:
         if: failure()
         with:
           name: nightly-test-failures
-          path: seeds/
+          path: |
+            seeds/
+            raft/services/seeds/
           if-no-files-found: ignore
   fuzz:
     runs-on: ubuntu-latest
