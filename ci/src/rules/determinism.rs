@@ -76,7 +76,7 @@ pub const EDGES: &[Edge] = &[
         "lookups of names, which only production's `Env` needs and which outlive whoever asked",
     ),
     ("raft/src/server/files/", &[Ban::Outside], "the folder of a server, which only production's `Env` carries"),
-    ("raft/src/server/network/tls/", &[Ban::Outside], "reads certificates; TLS is no part of a simulation"),
+    ("raft/src/server/network/tls/", &[Ban::Outside, Ban::Runtime], "reads certificates; TLS is no part of a simulation"),
     ("raft/src/server/disk_thread.rs", &[Ban::Threads], "waits for the disk, which blocks"),
     ("raft/src/server/work_thread.rs", &[Ban::Threads, Ban::Runtime], "applies commands, which may take seconds"),
     ("raft/src/server/shared_node.rs", &[Ban::Threads], "asks whether a panic unwinds past it"),
