@@ -89,7 +89,7 @@ fn run(source: &Source, seeds: &[u64]) -> Result<(), Failed> {
     if tally.runs >= RUNS_FOR_MARKS && !missing.is_empty() {
         return Err(format!("vacuous: {} never happened in {} runs", missing.join(", "), tally.runs).into());
     }
-    if tally.runs >= RUNS_FOR_MARKS && tally.is_rarely_available() {
+    if tally.is_rarely_available() {
         return Err(format!("vacuous: {} of {} runs were unavailable", tally.unavailable, tally.runs).into());
     }
     Ok(())

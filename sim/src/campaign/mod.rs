@@ -22,4 +22,5 @@ pub mod sweep;
 pub(crate) mod system;
 pub mod tally;
 pub mod turns;
+pub(crate) mod vacuity;
 pub mod verdict;

@@ -14,15 +14,13 @@ use super::panics;
 use super::single::{How, Judged, Ran};
 use super::system::AnySystem;
 pub use super::tally::{RUNS_FOR_MARKS, Tally, UNAVAILABLE_ONE_IN, Untried};
+use super::vacuity::{self, SEARCHED_RUNS_MAX};
 use super::verdict::{Failure, Verdict};
 use crate::arena::ArenaKind;
 use crate::plan::draw::stems;
 use crate::run::settings::SettingsError;
 use crate::run::subject::{KvSubject, Subject};
 use crate::scenario::{Capability, Scenario};
-
-/// The most searches for missing marks and cores, of [`RUNS_FOR_MARKS`] runs each.
-const SEARCHES_MAX: u64 = 4;
 
 /// A scenario with its name.
 #[derive(Clone, Debug)]
@@ -201,8 +199,8 @@ impl Sweep<'_> {
         refused.into_inner().unwrap_or_else(PoisonError::into_inner).map_or(Ok(()), Err)
     }
 
-    /// Runs further seeds of each scenario that looks vacuous after enough runs, until none does or four searches have ended.
-    /// A mark of every fifth run is missed by one campaign of 20 runs in 87. Runs without a core pile up by chance, too.
+    /// Runs further seeds of each scenario that looks vacuous after [`RUNS_FOR_MARKS`] runs, up to 1,000 runs in all.
+    /// Call it if the seeds are random: a mark of every fifth run is missed by one campaign of 20 runs in 87.
     ///
     /// # Errors
     /// If the engine rejects a scenario's settings. The error names the scenario.
@@ -223,28 +221,30 @@ impl Sweep<'_> {
         system: &dyn AnySystem,
         listener: &dyn Listener,
     ) -> Result<(), (String, SettingsError)> {
+        lock(&sums.0).searches = true;
         self.run_in_arenas(&|_| self.how.arena, sums, system, listener)?;
         self.search(sums, system, listener)
     }
 
     fn search(&self, sums: &Sums, system: &dyn AnySystem, listener: &dyn Listener) -> Result<(), (String, SettingsError)> {
-        for search in 0..SEARCHES_MAX {
-            let vacuous = lock(&sums.0).vacuous(self);
-            let first = |scenario| {
-                let seeds = self.jobs.iter().filter(|job| job.scenario == scenario).map(|job| job.seed);
-                seeds.max().unwrap_or(0).wrapping_add(1 + search * RUNS_FOR_MARKS)
-            };
-            let runs = |scenario| {
-                (0..RUNS_FOR_MARKS).map(move |i| Job { scenario, seed: first(scenario).wrapping_add(i), twice: false })
-            };
-            let jobs: Vec<Job> = vacuous.into_iter().flat_map(runs).collect();
+        lock(&sums.0).searches = true;
+        let mut last_seeds = vec![0; self.scenarios.len()];
+        for job in self.jobs {
+            last_seeds[job.scenario] = job.seed.max(last_seeds[job.scenario]);
+        }
+        loop {
+            let mut jobs = Vec::new();
+            for (scenario, last) in last_seeds.iter_mut().enumerate() {
+                let runs = lock(&sums.0).further_runs(scenario, self);
+                jobs.extend((1..=runs).map(|i| Job { scenario, seed: last.wrapping_add(i), twice: false }));
+                *last = last.wrapping_add(runs);
+            }
             if jobs.is_empty() || self.stop.load(Ordering::Relaxed) {
-                break;
+                return Ok(());
             }
             listener.more(jobs.len());
             Sweep { jobs: &jobs, ..*self }.run_in_arenas(&|_| self.how.arena, sums, system, listener)?;
         }
-        Ok(())
     }
 
     fn take(&self, next: &AtomicUsize) -> Option<(usize, &Job)> {
@@ -289,6 +289,8 @@ struct Parts {
     /// The capabilities that the system lacks.
     cannot: Vec<Capability>,
     keeps_failures: bool,
+    /// Set if the sweep searches for missing marks. They are then no verdict until that search is complete.
+    searches: bool,
     /// Failures by job.
     failed: BTreeMap<usize, Failed>,
     /// Panics by job.
@@ -333,13 +335,7 @@ impl Sums {
     #[must_use]
     pub fn take(&self, sweep: &Sweep<'_>) -> Report {
         let parts = std::mem::take(&mut *lock(&self.0));
-        let mut tallies = parts.tallies.clone();
-        for (at, (named, tally)) in sweep.scenarios.iter().zip(&mut tallies).enumerate() {
-            tally.close(&named.scenario, &[sweep.how.arena.cannot(), &parts.cannot].concat());
-            if !parts.missed_own_marks(at, named).is_empty() {
-                tally.verdict = tally.verdict.map(|verdict| verdict.min(Verdict::Vacuous));
-            }
-        }
+        let tallies = (0..parts.tallies.len()).filter_map(|at| parts.closed(at, sweep)).collect();
         Report {
             arena: sweep.how.arena,
             tallies,
@@ -357,15 +353,29 @@ impl Parts {
         self.asked - jobs
     }
 
-    /// The scenarios that miss a mark, or too often a core, after enough runs.
-    fn vacuous(&self, sweep: &Sweep<'_>) -> Vec<usize> {
-        let misses = |at: usize, (named, tally): (&Named, &Tally)| {
-            let mut tally = tally.clone();
-            tally.close(&named.scenario, &[sweep.how.arena.cannot(), &self.cannot].concat());
-            tally.proves_little(&named.scenario) || !self.missed_own_marks(at, named).is_empty()
-        };
-        let tallies = sweep.scenarios.iter().zip(&self.tallies).enumerate();
-        tallies.filter_map(|(scenario, tally)| misses(scenario, tally).then_some(scenario)).collect()
+    /// The sums of a scenario with their verdict. `None` if the sums were taken already.
+    fn closed(&self, at: usize, sweep: &Sweep<'_>) -> Option<Tally> {
+        let (named, mut tally) = (sweep.scenarios.get(at)?, self.tallies.get(at)?.clone());
+        tally.close(&named.scenario, &[sweep.how.arena.cannot(), &self.cannot].concat());
+        let runs_min = if self.searches { SEARCHED_RUNS_MAX } else { RUNS_FOR_MARKS };
+        if tally.is_rarely_available() || tally.runs >= runs_min && self.misses_mark(at, named, &tally) {
+            tally.verdict = tally.verdict.map(|verdict| verdict.min(Verdict::Vacuous));
+        }
+        Some(tally)
+    }
+
+    /// The runs to add to a scenario that looks vacuous. A scenario that fails already gets none.
+    fn further_runs(&self, at: usize, sweep: &Sweep<'_>) -> u64 {
+        let Some(tally) = self.closed(at, sweep).filter(|tally| tally.runs >= RUNS_FOR_MARKS) else { return 0 };
+        let has_panicked = self.panicked.values().any(|(job, _)| job.scenario == at);
+        let passes = matches!(tally.verdict, Some(Verdict::Pass | Verdict::Unavailable)) && !has_panicked;
+        let looks_vacuous =
+            self.misses_mark(at, &sweep.scenarios[at], &tally) || vacuity::is_above_limit(tally.unavailable, tally.runs);
+        if passes && looks_vacuous { vacuity::further_runs(tally.runs) } else { 0 }
+    }
+
+    fn misses_mark(&self, at: usize, named: &Named, tally: &Tally) -> bool {
+        !tally.missing(&named.scenario).is_empty() || !self.missed_own_marks(at, named).is_empty()
     }
 
     fn missed_own_marks(&self, at: usize, named: &Named) -> Vec<String> {

@@ -5,11 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::single::{Judged, Tried};
+use super::vacuity;
 use super::verdict::Verdict;
 use crate::arena::Traffic;
 use crate::scenario::{Capability, Family, Fault, Mark, Scenario, What, When};
 
-/// The fewest runs that can show that a mark never comes up.
+/// The fewest runs from which marks are demanded.
 pub const RUNS_FOR_MARKS: u64 = 20;
 
 /// The fewest plans with an optional fault that say something about it. In fewer plans it may just have been unlucky.
@@ -164,8 +165,7 @@ impl Tally {
         }
     }
 
-    /// Completes the verdict after enough runs. A listed mark that never came up is a failure, and so are too
-    /// many runs without a core. `cannot` has the capabilities that the arena or the system lacks.
+    /// Finds the untried faults and the excused marks. `cannot` has the capabilities that the arena or the system lacks.
     pub(super) fn close(&mut self, scenario: &Scenario, cannot: &[Capability]) {
         let faults = scenario.faults.iter().zip(&self.attempts).enumerate();
         self.untried =
@@ -176,20 +176,12 @@ impl Tally {
         let cannot: Vec<Capability> = cannot.iter().chain(asked.difference(&possible)).copied().collect();
         let out_of_reach = |mark: &Mark| is_out_of_reach(*mark, &asked, &cannot);
         self.excused = scenario.sometimes.iter().copied().filter(out_of_reach).collect();
-        if self.proves_little(scenario) {
-            self.verdict = Some(self.verdict.unwrap_or(Verdict::Vacuous).min(Verdict::Vacuous));
-        }
     }
 
-    /// True if enough runs have missed a listed mark, or too many of them a core.
-    pub(super) fn proves_little(&self, scenario: &Scenario) -> bool {
-        self.runs >= RUNS_FOR_MARKS && (!self.missing(scenario).is_empty() || self.is_rarely_available())
-    }
-
-    /// True if more than a tenth of the runs had no core, so that the scenario proves little.
+    /// True if more than a tenth of the runs had no core, by more than chance explains. The scenario then proves little.
     #[must_use]
     pub const fn is_rarely_available(&self) -> bool {
-        self.unavailable * UNAVAILABLE_ONE_IN > self.runs
+        self.runs >= RUNS_FOR_MARKS && vacuity::is_clearly_above_limit(self.unavailable, self.runs)
     }
 
     /// Lowers the verdict to vacuous if the scenario leaves a fault untried.
@@ -303,7 +295,7 @@ mod tests {
         let scenario = Scenario::parse("brief.ron", text).expect("a valid scenario");
         let mut tally = ran(&[("kill", 3)], &[("link", 4), ("kill", 1), ("loss", 20)]);
         tally.close(&scenario, &[]);
-        assert_eq!((tally.missing(&scenario), tally.verdict), (vec![Mark::MessageLost, Mark::Busy], Some(Verdict::Vacuous)));
+        assert_eq!(tally.missing(&scenario), [Mark::MessageLost, Mark::Busy]);
         let mut tally = ran(&[("kill", 3)], &[("link", 4), ("kill", 1), ("loss", 20)]);
         tally.excused = vec![Mark::MessageLost];
         assert_eq!(tally.missing(&scenario), [Mark::Busy]);

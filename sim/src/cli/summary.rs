@@ -10,6 +10,7 @@ use super::program::program;
 use super::shown;
 use crate::arena::{ArenaKind, Traffic};
 use crate::campaign::sweep::{Named, RUNS_FOR_MARKS, Report, Tally, Untried};
+use crate::campaign::vacuity::SEARCHED_RUNS_MAX;
 use crate::campaign::verdict::Verdict;
 use crate::plan::text::line;
 use crate::scenario::Mark;
@@ -231,9 +232,10 @@ pub(crate) fn vacuous(scenarios: &[Named], report: &Report, missed: &[Vec<String
         let missing: Vec<_> =
             tally.missing(scenario).iter().map(|mark| mark.name()).chain(missed.iter().map(String::as_str)).collect();
         if runs >= RUNS_FOR_MARKS && !missing.is_empty() {
-            let _ = writeln!(out, "\n{name} is vacuous: {} never happened in {runs} runs", missing.join(", "));
+            let is = if runs >= SEARCHED_RUNS_MAX { "is" } else { "may be" };
+            let _ = writeln!(out, "\n{name} {is} vacuous: {} never happened in {runs} runs", missing.join(", "));
         }
-        if runs >= RUNS_FOR_MARKS && tally.is_rarely_available() {
+        if tally.is_rarely_available() {
             let said = "more than a tenth of its runs had no core";
             let _ = writeln!(out, "\n{name} is vacuous: {said}, {unavailable} of {runs}");
         }

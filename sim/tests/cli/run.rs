@@ -149,7 +149,7 @@ fn a_story_that_never_happens_is_vacuous_from_twenty_runs_on() {
     folder.write("idle.ron", brief("    sometimes: [\"leader_killed\"],\n"));
     let said = folder.squall(&["run", "idle.ron", "--seeds", "20", "--json"]);
     assert_eq!((said.code, said.json()["results"][0]["verdict"].as_str()), (15, Some("vacuous")), "{said:?}");
-    assert!(said.err.contains("idle is vacuous: leader_killed never happened in 100 runs"), "{said:?}");
+    assert!(said.err.contains("idle is vacuous: leader_killed never happened in 1000 runs"), "{said:?}");
     assert_eq!(said.json()["results"][0]["marks"]["leader_killed"], 0);
     assert_eq!(folder.squall(&["run", "idle.ron", "--seeds", "19"]).code, 0, "fewer runs show nothing");
 }

@@ -257,10 +257,10 @@ fn a_rare_mark_is_searched_for_before_it_counts_as_missing() {
     sweep.search_marks(&sums, &KvSubject, &searched).expect("valid settings");
     let report = sums.take(&sweep);
     let ended = |tally: &Tally| (tally.runs / RUNS_FOR_MARKS, tally.verdict);
-    let expected = [(1, Some(Verdict::Pass)), (5, Some(Verdict::Vacuous)), (2, Some(Verdict::Pass))];
+    let expected = [(1, Some(Verdict::Pass)), (50, Some(Verdict::Vacuous)), (2, Some(Verdict::Pass))];
     assert_eq!(report.tallies.iter().map(ended).collect::<Vec<_>>(), expected);
     let searches = searched.0.into_inner().expect("no panic");
-    assert_eq!((searches, report.interrupted), (vec![40, 20, 20, 20], false));
+    assert_eq!((searches, report.interrupted), (vec![40, 40, 80, 160, 320, 360], false));
 }
 
 #[test]
@@ -278,6 +278,34 @@ fn runs_without_a_core_that_pile_up_by_chance_are_not_vacuous() {
     sweep.search_marks(&sums, &KvSubject, &()).expect("valid settings");
     let report = sums.take(&sweep);
     assert_eq!((report.tallies[0].runs, report.tallies[0].unavailable, report.verdict().code()), (40, 3, 0));
+}
+
+/// The sums of 20 seeds and of the search after them.
+fn searched(fields: &str, is_stopped: bool) -> Tally {
+    let scenarios = [brief("searched", fields)];
+    let jobs: Vec<Job> = (0..RUNS_FOR_MARKS).map(|seed| Job { scenario: 0, seed, twice: false }).collect();
+    let (sums, stop) = (Sums::new(&scenarios), AtomicBool::new(false));
+    let sweep = Sweep { scenarios: &scenarios, jobs: &jobs, workers: 2, how: How::default(), stop: &stop };
+    sweep.run_into(&sums, &KvSubject, &()).expect("valid settings");
+    Sweep { stop: &AtomicBool::new(is_stopped), ..sweep }.search_marks(&sums, &KvSubject, &()).expect("valid settings");
+    sums.take(&sweep).tallies.remove(0)
+}
+
+#[test]
+fn a_search_ends_as_soon_as_the_verdict_is_clear() {
+    let half = searched(r#"faults: [(when: At("100ms"), permanent: true, chance_ppm: 500_000, what: Kill(All))]"#, false);
+    assert_eq!(half.verdict, Some(Verdict::Vacuous));
+    assert!((40..=160).contains(&half.runs), "{} of {}", half.unavailable, half.runs);
+    let failing = searched(r#"sometimes: ["leader_killed"], expect: Stalls"#, false);
+    assert_eq!((failing.runs, failing.verdict), (RUNS_FOR_MARKS, Some(Verdict::Liveness)));
+}
+
+#[test]
+fn a_search_that_is_stopped_early_calls_nothing_vacuous() {
+    let dies = r#"faults: [(when: At("10ms"), permanent: true, chance_ppm: 300_000, what: Kill(All))]"#;
+    let tally = searched(&format!(r#"{dies}, sometimes: ["members_changed"]"#), true);
+    assert!(tally.unavailable > 2, "{}", tally.unavailable);
+    assert_eq!((tally.runs, tally.verdict), (RUNS_FOR_MARKS, Some(Verdict::Pass)));
 }
 
 /// The numbers of runs that were added.

@@ -10,7 +10,7 @@ use super::state::HuntState;
 use crate::campaign::exploration::{Exploration, Explored, RUNS_TO_MISS};
 use crate::campaign::findings::Findings;
 use crate::campaign::shard::Shard;
-use crate::campaign::sweep::UNAVAILABLE_ONE_IN;
+use crate::campaign::vacuity;
 use crate::campaign::verdict::Verdict;
 use crate::cli::output::{PanicJson, Stopped};
 use crate::cli::shown;
@@ -198,7 +198,7 @@ impl HuntedScenario {
     }
 
     const fn is_often_unavailable(&self) -> bool {
-        self.runs >= RUNS_TO_MISS && self.unavailable.saturating_mul(UNAVAILABLE_ONE_IN) > self.runs
+        self.runs >= RUNS_TO_MISS && vacuity::is_clearly_above_limit(self.unavailable, self.runs)
     }
 }
 
