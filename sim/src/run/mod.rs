@@ -125,6 +125,8 @@ pub struct Run<S: System, A = World<<S as System>::Process>> {
     pub(crate) quiet_at_ns: u64,
     /// The requests that end with the safety phase.
     pub(crate) quiet_healing: Option<Quiet>,
+    /// Set if a fault of the plan has the target `Spare`. Other runs save the look at all disks.
+    hits_spare: bool,
     instant: (u64, u64),
     ended: Option<Ending>,
     /// The time of the answer for which the clients' history has no place.
@@ -232,6 +234,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             progress_at_healing: 0,
             quiet_at_ns: u64::MAX,
             quiet_healing: None,
+            hits_spare: plan.faults.iter().any(|fault| fault.what.hits_spare()),
             instant: (0, 0),
             ended: None,
             wrong_at_ns: None,
@@ -378,6 +381,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             }
             Some(AlarmToken::Reminder(client)) => self.with_client(client as usize, observer, Client::on_reminder),
             Some(AlarmToken::Fault(what)) => {
+                self.find_spare_nodes(what);
                 let mut outputs = Outputs::default();
                 self.faults.on_alarm(self.arena.now(), what, &self.judge.sight().cluster, &mut outputs);
                 self.obey(outputs, observer);

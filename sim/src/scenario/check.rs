@@ -222,6 +222,10 @@ impl Cluster {
                 problems.require(place == TargetPlace::Whole || place == TargetPlace::End, path, "InTurn", expected);
                 problems.require(!self.drawn, path, "InTurn", "a node's number: in a plan it has been drawn");
             }
+            Target::Spare => {
+                let holds = !self.met && place != TargetPlace::Counted;
+                problems.require(holds, path, "Spare", "another target, or the trigger `At` or `Between`");
+            }
             Target::Each(items) => self.list(problems, path, items, place),
             Target::Leader | Target::Candidate | Target::Follower => {}
         }

@@ -124,6 +124,22 @@ fn runs_without_a_core_are_counted_apart_and_too_many_of_them_are_vacuous() {
 }
 
 #[test]
+fn the_loss_of_spare_nodes_leaves_a_core() {
+    let parse = |faults: &str| {
+        Scenario::parse("spare", &format!(r#"Scenario(nodes: 5, safety: "2s", clients: [Kv()], faults: [{faults}])"#))
+    };
+    let kills = r#"(when: At("1500ms"), every: "100ms", permanent: true, what: Kill(As("lost", Spare)))"#;
+    let wipe = r#"(when: At("1s"), what: WipeDisk(Node(1))),"#;
+    let shrink = r#"(when: At("1s"), what: Change(learner: [Node(3), Node(4), Node(5)])),"#;
+    for (before, killed) in [("", 2), (wipe, 1), (shrink, 3)] {
+        let tally = sweep(parse(&format!("{before}{kills}")).expect("valid"), 3).tallies.remove(0);
+        assert_eq!((tally.passed, tally.faults["kill"]), (3, 3 * killed), "{before}");
+    }
+    let error = parse("(when: On(event: Append), what: Kill(Spare))").expect_err("it has no time");
+    assert!(error.to_string().contains("the trigger `At` or `Between`"), "{error}");
+}
+
+#[test]
 fn who_is_dead_for_ever_is_outside_the_core_and_nothing_waits_for_it() {
     let judged = run(&dead(&[2], ""), 3, How::default());
     assert_eq!(judged.verdict(), Verdict::Pass, "{:?}", judged.failure);

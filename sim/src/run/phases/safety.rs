@@ -9,7 +9,8 @@ use squall_raft::types::NodeId;
 
 use crate::arena::Arena;
 use crate::disk::{DiskFault, FaultOutcome};
-use crate::run::faults::actions::{Action, Outputs};
+use crate::run::faults::actions::{Action, AlarmKind, Outputs};
+use crate::run::phases::clique::holds_quorum;
 use crate::run::settings;
 use crate::run::{AlarmToken, Both, Run};
 use crate::scenario::{Cut, Family, Mark, What};
@@ -38,6 +39,19 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             self.faults.on_event(self.arena.now(), event, node, &self.judge.sight().cluster, &mut outputs);
         }
         self.obey(outputs, observer);
+    }
+
+    /// Finds the nodes that the target `Spare` matches, if this alarm begins a fault.
+    pub(crate) fn find_spare_nodes(&mut self, alarm: AlarmKind) {
+        if !self.hits_spare || !matches!(alarm, AlarmKind::Begin(_)) {
+            return;
+        }
+        let (configurations, well) = (S::voters(self), Vec::from_iter(self.arena.node_ids().filter(|node| self.is_well(*node))));
+        let is_spare = |node: &u64| {
+            let rest = Vec::from_iter(well.iter().copied().filter(|other| other.0 != *node));
+            configurations.iter().all(|voters| holds_quorum(voters, &rest)) && S::has_enough(self, &rest)
+        };
+        self.judge.sight_mut().cluster.spare = (1..=self.plan.nodes).filter(is_spare).collect();
     }
 
     pub(crate) fn obey(&mut self, outputs: Outputs, observer: &mut Watcher<'_, S>) {

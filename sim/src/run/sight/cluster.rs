@@ -25,6 +25,8 @@ pub struct NodeView {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cluster {
     nodes: Vec<NodeView>,
+    /// The nodes that no quorum needs. The run sets them before a fault begins.
+    pub(crate) spare: Vec<u64>,
 }
 
 impl Cluster {
@@ -32,7 +34,7 @@ impl Cluster {
     #[must_use]
     pub fn new(nodes: u64) -> Self {
         let down = NodeView { up: false, running: false, paused: false, term: 0, role: RoleKind::Follower };
-        Self { nodes: (0..nodes).map(|_| down).collect() }
+        Self { nodes: (0..nodes).map(|_| down).collect(), spare: Vec::new() }
     }
 
     /// All node numbers.
@@ -108,6 +110,7 @@ impl Cluster {
             Target::Candidate => view.running && matches!(view.role, RoleKind::PreCandidate | RoleKind::Candidate),
             Target::Follower => view.running && view.role == RoleKind::Follower,
             Target::Any => view.up,
+            Target::Spare => view.up && self.spare.contains(&node),
             Target::All | Target::Others => true,
             Target::As(_, inner) => self.fits(inner, node),
             Target::Each(items) => items.iter().any(|item| self.fits(item, node)),

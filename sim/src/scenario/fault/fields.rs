@@ -63,6 +63,13 @@ impl What {
         self.replace_whole_targets(|who| who.replace_items(&mut replace));
     }
 
+    /// True if one of its targets has [`Target::Spare`].
+    pub(crate) fn hits_spare(&self) -> bool {
+        let mut found = false;
+        self.clone().replace_whole_targets(|who| found |= who.has_spare());
+        found
+    }
+
     /// Calls `replace` with each target. A list is one target.
     pub(crate) fn replace_whole_targets(&mut self, replace: impl FnMut(&mut Target)) {
         self.visit(&mut Targets(replace));

@@ -34,6 +34,8 @@ pub enum Target {
     InTurn,
     /// One node for each of these targets, and no node twice. A scenario file may have the list alone: `[Node(4), Node(5)]`.
     Each(Vec<Target>),
+    /// A node that is up, and without which the healthy nodes still form a quorum; only with the triggers `At` and `Between`.
+    Spare,
 }
 
 impl Target {
@@ -43,6 +45,15 @@ impl Target {
             Self::Each(items) => items.iter_mut().for_each(replace),
             Self::Not(inner) if matches!(**inner, Self::Each(_)) => inner.replace_items(replace),
             _ => replace(self),
+        }
+    }
+
+    /// True if [`Self::Spare`] is a part of it.
+    pub(crate) fn has_spare(&self) -> bool {
+        match self {
+            Self::Not(inner) | Self::As(_, inner) => inner.has_spare(),
+            Self::Each(items) => items.iter().any(Self::has_spare),
+            _ => *self == Self::Spare,
         }
     }
 
