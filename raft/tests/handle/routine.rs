@@ -267,7 +267,7 @@ struct Slow<const N: usize>;
 impl<const N: usize> Slow<N> {
     fn work(step: usize) {
         if step == N && IS_SLOW[N].swap(false, Ordering::AcqRel) {
-            std::thread::sleep(LIMIT * 5 / 2);
+            std::thread::sleep(LIMIT * 4);
         }
     }
 }
