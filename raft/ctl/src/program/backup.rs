@@ -44,8 +44,8 @@ pub(super) async fn backup(client: &Client, file: &Path) -> Result<Report, Stop>
             written = download(client, &draft).await;
         }
     }
-    if let (Err(Stop::Cluster(failure)), Some(leader)) = (&written, client.leader())
-        && let Some(why) = refusal_of_snapshot(client, leader.into(), failure).await
+    if let Err(Stop::Cluster(failure)) = &written
+        && let Some(why) = refusal_of_snapshot(client, None, failure).await
     {
         written = Err(Stop::Explained(why));
     }

@@ -146,7 +146,8 @@ impl Census {
             return self.ours().map(|(address, status)| Row { id: status.id, address, status: Ok(status) }).collect();
         };
         let rows = view.members.iter().map(|member| {
-            let heard = self.ours().find(|(_, status)| status.id == member.id);
+            let copies = self.ours().filter(|(_, status)| status.id == member.id);
+            let heard = copies.min_by_key(|(_, status)| own_address(status) != member.address.as_deref());
             let address = member.address.as_ref().or(heard.map(|(at, _)| at)).map_or("", String::as_str);
             Row { id: member.id, address, status: heard.map(|(_, status)| status).ok_or_else(|| self.why_silent(address)) }
         });

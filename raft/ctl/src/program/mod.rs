@@ -34,9 +34,6 @@ const UNKNOWN: u8 = 3;
 /// The time between two lines of progress.
 const PROGRESS: Duration = Duration::from_secs(2);
 
-/// A member may note a problem a moment after its refusal, so it is asked so often.
-const REASON_LOOKS: u32 = 10;
-
 type Client = ClusterClient<Standard>;
 
 /// The result of a command, for people and for programs.
@@ -165,7 +162,8 @@ async fn snapshots(client: &Client, member: Option<&str>) -> Result<Report, Stop
             Ok(other) => (format!("{other:?}"), None, false, None),
             Err(failure) => {
                 code = FAILED;
-                let why = refusal_of_snapshot(client, member.clone(), &failure).await.unwrap_or_else(|| failure.to_string());
+                let why =
+                    refusal_of_snapshot(client, Some(member.clone()), &failure).await.unwrap_or_else(|| failure.to_string());
                 (why.clone(), None, false, Some(why))
             }
         };
@@ -175,22 +173,19 @@ async fn snapshots(client: &Client, member: Option<&str>) -> Result<Report, Stop
     Ok(Report { text: lines.join("\n"), json: json!({ "snapshots": objects }), code })
 }
 
-/// The reason why a member has refused a snapshot. The refusal carries none, but the member's status does.
-async fn refusal_of_snapshot(client: &Client, member: Who, failure: &Failure) -> Option<String> {
+/// The reason why this member, or any, has refused a snapshot. The refusal carries none, but the member's status does.
+async fn refusal_of_snapshot(client: &Client, member: Option<Who>, failure: &Failure) -> Option<String> {
     if *failure != Failure::Refused(Refusal::NoSnapshot) {
         return None;
     }
-    for _ in 0..REASON_LOOKS {
-        let status = client.status(member.clone()).await.ok().filter(|status| status.start.is_some())?;
-        let reasons =
-            status.problems.iter().filter(|problem| matches!(problem.kind, ProblemKind::Snapshot | ProblemKind::Upgrade));
-        let reasons = Vec::from_iter(reasons.map(|problem| problem.text.as_str()));
-        if !reasons.is_empty() {
-            return Some(format!("the request was refused by node {}: {}", status.id, reasons.join("; ")));
-        }
-        tokio::time::sleep(PROGRESS / REASON_LOOKS).await;
-    }
-    None
+    let statuses = match member {
+        Some(member) => vec![client.status(member).await],
+        None => client.statuses().await.into_iter().map(|(.., status)| status).collect(),
+    };
+    let problems = Vec::from_iter(statuses.into_iter().flatten().flat_map(|status| status.problems));
+    let of_kind = |kind| problems.iter().find(|problem| problem.kind == kind);
+    let reason = of_kind(ProblemKind::Snapshot).or_else(|| of_kind(ProblemKind::Upgrade))?;
+    Some(format!("the request was refused: {}", reason.text))
 }
 
 /// Waits for a call, and says now and then what the cluster is doing.
