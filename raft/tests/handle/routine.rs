@@ -281,8 +281,7 @@ impl<const N: usize> Serialize for Slow<N> {
 
 impl<'de, const N: usize> Deserialize<'de> for Slow<N> {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        Self::work(1);
-        u8::deserialize(from).map(|_| Self)
+        u8::deserialize(from).inspect(|_| Self::work(1)).map(|_| Self)
     }
 }
 
