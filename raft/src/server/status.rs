@@ -3,7 +3,7 @@
 //!
 //! Not here: the node's part of a status (`node/status.rs`).
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 
@@ -32,6 +32,9 @@ const WAIT_NS: u64 = 250_000_000;
 /// The session of a barrier. No session has this id, so its command passes through the log and has no effect.
 pub(super) const NO_SESSION: SessionId = SessionId(0);
 
+/// The address and the origin of a copy of this member that has called.
+type CopyCall = (String, Option<u64>);
+
 /// The facts that a [handle](super::handle) adds to the settings of its server.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Profile {
@@ -45,8 +48,7 @@ pub(super) struct Profile {
     pub start: Option<u64>,
     /// A digest of the list of `join`. Its handshakes tell it.
     pub list: Option<u64>,
-    /// The address and the origin of a copy of this member that has called.
-    pub copy: Arc<std::sync::Mutex<Option<(String, Option<u64>)>>>,
+    pub copy: Arc<Mutex<Option<CopyCall>>>,
     pub gate: Option<Arc<dyn Gate>>,
     /// True if queries of clients run beside the node, as commands do.
     pub has_slow_queries: bool,

@@ -148,6 +148,7 @@ async fn a_node_that_was_removed_before_its_join_was_complete_joins_at_its_next_
         a.remove("d:1").await.unwrap();
     };
     tokio::select! {
+        biased;
         _ = hosts[3].builder::<Notes>().join("a:1").start() => {}
         () = remove => {}
     }
@@ -265,6 +266,7 @@ static IS_SLOW: [AtomicBool; 2] = [const { AtomicBool::new(false) }; 2];
 struct Slow<const N: usize>;
 
 impl<const N: usize> Slow<N> {
+    #[expect(clippy::disallowed_methods, reason = "it stands for the work on a large state")]
     fn work(step: usize) {
         if step == N && IS_SLOW[N].swap(false, Ordering::AcqRel) {
             std::thread::sleep(LIMIT * 4);

@@ -1,7 +1,7 @@
 //! A storm for the handle: nodes found a cluster, join at the same time, crash behind each of their writes, and lose their disks.
 //!
 //! Each node is started again with the same settings, as a service manager does. It writes and reads through its own handle. A
-//! run demands one cluster, a linearizable history, and in the end exactly one voter at each address.
+//! run demands one cluster, a linearizable history, no false alarm, and in the end exactly one voter at each address.
 //!
 //! The faults are drawn here, or come from the general scenarios ([`scenarios`]).
 //! `SQUALL_SEED=B SQUALL_SEEDS=N` runs the seeds B to B+N-1.
@@ -23,7 +23,7 @@ use squall_checkers::model::kv::{Input, Kv, Output};
 use squall_checkers::{History, Limits, Operation, Outcome, Verdict, check};
 use squall_raft::observation::Observation;
 use squall_raft::server::env::Env as _;
-use squall_raft::status::Kind;
+use squall_raft::status::{Kind, ProblemKind, Status};
 use squall_raft::{Applying, BuildError, ClusterId, Raft};
 
 use self::env::{Hardware, Machine};
@@ -128,7 +128,10 @@ async fn serve(at: usize, list: Vec<String>, machine: Machine, told: Arc<Mutex<T
 
         let read = lock(&told).begin(|_| Input::Get { key: name });
         let text = raft.read(move |texts| texts.0.get(&key).cloned()).await;
-        let members = raft.status().members;
+        let Status { members, problems, .. } = raft.status();
+        let is_false = |kind| matches!(kind, ProblemKind::Diverged | ProblemKind::Split | ProblemKind::Upgrade);
+        let alarms = problems.iter().filter(|problem| is_false(problem.kind));
+        lock(&told).errors.extend(alarms.map(|problem| format!("machine {at}: {}", problem.text)));
         let is_well = text.is_ok() && members.iter().all(|member| member.kind == Kind::Voter);
         lock(&told).end(read, text.map(|text| Output::Value(text.map(Bytes::from))));
         let voters = members.into_iter().filter_map(|member| member.address).filter(|_| is_well);
