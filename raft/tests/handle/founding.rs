@@ -291,6 +291,15 @@ async fn a_copy_of_a_restored_folder_does_not_start_even_while_the_first_is_down
 }
 
 #[tokio::test]
+async fn restores_on_two_machines_that_start_together_make_no_two_clusters() {
+    let (hosts, paths) = (hosts::<2>(), ["each-a", "each-b"].map(folder));
+    tokio::join!(restored(&paths[0]), restored(&paths[1]));
+    let start = |at: usize| in_folder(&hosts[at], &paths[at]).join("a:1,b:1").start();
+    let (a, b) = tokio::join!(start(0), start(1));
+    assert_says(a.and(b).unwrap_err(), "keep ");
+}
+
+#[tokio::test]
 async fn copies_that_meet_later_halt_and_keep_their_data() {
     let ([a, b], paths) = (hosts(), two_copies("later").await);
     a.network.disconnect("a:1", "b:1");

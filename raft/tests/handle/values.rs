@@ -33,11 +33,12 @@ enum Value {
     },
 }
 
-/// It has one piece for each value if it has the key [`IN_PIECES`], and cannot merge the key [`UNMERGED`].
+/// It has one piece for each value if it has the key [`IN_PIECES`]. It cannot merge [`UNMERGED`], and loses [`FORGOTTEN`].
 #[derive(Default, Serialize, Deserialize)]
 struct Values(BTreeMap<u8, Value>);
 
 const IN_PIECES: u8 = 0;
+const FORGOTTEN: u8 = 254;
 const UNMERGED: u8 = 255;
 
 #[derive(Serialize, Deserialize)]
@@ -77,6 +78,7 @@ impl Machine for Values {
 
     fn merge(&mut self, piece: Self) -> Result<(), String> {
         self.0.extend(piece.0);
+        self.0.remove(&FORGOTTEN);
         if self.0.contains_key(&UNMERGED) { Err("it does not fit".to_owned()) } else { Ok(()) }
     }
 }
@@ -132,26 +134,43 @@ async fn a_state_that_cannot_be_read_back_makes_no_snapshot_and_no_backup_until_
 }
 
 #[tokio::test]
+async fn a_value_that_the_pieces_lose_stays_in_the_snapshot() {
+    let [host] = hosts();
+    let raft = host.start::<Values>(&[]).await;
+    for key in [IN_PIECES, FORGOTTEN] {
+        raft.apply(Command::Text(key, 1)).await.unwrap();
+    }
+    // The first one fails if a busy machine makes the state seem large.
+    raft.snapshot().await.or(raft.snapshot().await).unwrap();
+    raft.shutdown().await.unwrap();
+    assert_eq!(host.start::<Values>(&[]).await.read(|values| values.0.len()).await, Ok(2));
+}
+
+#[tokio::test]
 async fn the_alarm_names_the_odd_member_and_ends_with_its_cause_whatever_the_order_of_sets() {
     let members = three::<Values>(&hosts::<3>()).await;
     let all_say = |holds: &dyn Fn(String) -> bool| members.iter().all(|member| holds(problem(member, ProblemKind::Diverged)));
     let put_set = async |key| members[0].apply(Command::Put(key, Value::Set((0..50).collect()))).await.unwrap();
     put_set(1).await;
     members[0].apply(Command::Gamble(99)).await.unwrap();
-    let mut odd = String::new();
+    let mut odd = None;
     for member in &members {
         if member.read(|values| values.0[&99] == Value::Set([1].into())).await.unwrap() {
-            odd = format!("the state of node {} differs from that of the majority", member.id());
+            odd = Some(member);
         }
     }
-    assert!(!odd.is_empty());
-    eventually("all name it", || all_say(&|text| text.contains(&odd))).await;
+    let odd = odd.unwrap();
+    let named = format!("the state of node {} differs from that of the majority", odd.id());
+    eventually("all name it", || all_say(&|text| text.contains(&named))).await;
     assert!(members[0].status().members.iter().any(|member| member.differs_at.is_some()));
+    odd.hand_over_to(odd.id()).await.unwrap();
+    odd.client().unwrap().backup().await.unwrap();
+    assert_eq!(odd.status().snapshot.index.0, 0, "the backup has the state of the majority");
 
     // Now the state has many pieces, and the cluster is never idle.
     members[0].apply(Command::Remove(99)).await.unwrap();
     let writes = async {
-        for key in (IN_PIECES..20).cycle() {
+        for key in (IN_PIECES..70).cycle() {
             put_set(key).await;
             tokio::time::sleep(std::time::Duration::from_millis(10)).await;
         }

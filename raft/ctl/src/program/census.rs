@@ -13,6 +13,9 @@ use super::Client;
 /// The time limit for further questions to load balancers.
 const BALANCER_TIME: Duration = Duration::from_secs(3);
 
+/// The time that members have to connect to one that has just started.
+const RECONNECT_SECONDS: u64 = 4;
+
 /// The answers of all nodes. The first one decides which cluster is shown.
 #[derive(Default)]
 pub(super) struct Census {
@@ -51,6 +54,17 @@ fn is_one_process(one: &Status, other: &Status) -> bool {
 impl Census {
     /// Fails if no given address answers.
     pub async fn take(env: &Standard, given: Vec<String>, limit: Duration) -> Result<Self, Failure> {
+        for _ in 0..RECONNECT_SECONDS.min(limit.as_secs()) {
+            let census = Self::take_once(env, given.clone(), limit).await?;
+            if super::problems::broken_links(&census).is_empty() {
+                return Ok(census);
+            }
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+        Self::take_once(env, given, limit).await
+    }
+
+    async fn take_once(env: &Standard, given: Vec<String>, limit: Duration) -> Result<Self, Failure> {
         let mut census = Self::default();
         census.ask(env, given, limit).await;
         if census.heard.is_empty() {

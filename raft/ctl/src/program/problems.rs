@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_raft::Status;
-use squall_raft::status::Kind;
+use squall_raft::status::{Breaker, Kind};
 
 use super::census::{Census, Row, is_one_cluster, own_address};
 
@@ -14,7 +14,7 @@ const KEEP_BOTH: &str = "stop the clients, and keep all folders until you have c
 
 /// All problems, the gravest first.
 pub(super) fn all(census: &Census) -> Vec<String> {
-    let parts = [other_clusters(census), copies(census), of_members(census), of_addresses(census)];
+    let parts = [other_clusters(census), copies(census), of_members(census), broken_links(census), of_addresses(census)];
     let mut said = BTreeSet::new();
     parts.into_iter().flatten().chain(lost_quorum(census)).filter(|line| said.insert(line.clone())).collect()
 }
@@ -41,6 +41,18 @@ pub(super) fn of_members(census: &Census) -> Vec<String> {
     }
     problems.extend(reported(census));
     problems
+}
+
+/// The members that run, and cannot connect to each other. That may do no harm until the leader fails.
+pub(super) fn broken_links(census: &Census) -> Vec<String> {
+    let running = Vec::from_iter(census.rows().into_iter().filter_map(|row| row.status.ok().filter(|it| it.role.is_some())));
+    let is_cut =
+        |from: &Status, to: &Status| from.member(to.id).and_then(|to| to.breaker).is_some_and(|it| it != Breaker::Closed);
+    let pairs = running.iter().flat_map(|one| running.iter().filter(|other| one.id < other.id).map(move |other| (one, other)));
+    pairs
+        .filter(|(one, other)| is_cut(one, other) || is_cut(other, one))
+        .map(|(one, other)| format!("nodes {} and {} have no connection; their logs name the cause", one.id, other.id))
+        .collect()
 }
 
 /// The members' own problems. Several members may report the same one.
@@ -112,7 +124,7 @@ fn lost_quorum(census: &Census) -> Option<String> {
     let (present, all) = (voters.iter().filter(|row| row.status.is_ok()).count(), voters.len());
     (all > 0 && present <= all / 2).then(|| {
         format!(
-            "no quorum: found {present} of {all} voters, expected {}; start the others with their folders. If those are lost for \
+            "no quorum: found {present} of {all} voters, expected {}; give `--at` all addresses, or start the others with their folders. If those are lost for \
              ever, the last resort is `squallctl wal revive` on a survivor's folder, which may lose the latest writes",
             all / 2 + 1
         )
@@ -163,6 +175,16 @@ mod tests {
         assert!(said([&one, &other]).contains("copies of node 1"));
         (one.origin, other.origin) = (Some(1), Some(2));
         assert!(said([&one, &other]).contains("founded under one id"));
+    }
+
+    #[tokio::test]
+    async fn two_members_that_answer_and_have_no_connection_are_named() {
+        let (mut one, mut other) = (alone(1, "a:1").await, alone(2, "b:1").await);
+        one.members.extend(other.members);
+        other.members = one.members.clone();
+        assert_eq!(said([&one, &other]), "");
+        other.members[0].breaker = Some(Breaker::Open);
+        assert!(said([&one, &other]).starts_with("nodes 1 and 2 have no connection"));
     }
 
     #[tokio::test]

@@ -85,8 +85,9 @@ pub(crate) fn next_steps(out: &Path, cluster: ClusterId, node: NodeId, has_handl
     if has_handle {
         return format!(
             "{} is now the folder of node {node}, the only member of cluster {cluster}\n\
-             1. stop all members of the old cluster, and start your service in this folder\n\
-             2. start the other nodes with empty folders, and let them join it\n\
+             1. stop all members of the old cluster, and start your service in this folder; if it sets a cluster id, \
+             change that to {cluster} on all nodes\n\
+             2. move the folders of the other nodes aside, start them, and let them join it\n\
              3. connect the clients anew\n",
             shell::quoted(out)
         );

@@ -24,6 +24,8 @@ impl<E: Env> ClusterClient<E> {
     pub(super) async fn snapshot_for_backup(&self) -> Result<Status, Failure> {
         let leader = self.leader_after_its_work().await?;
         let mut members = Vec::from_iter(leader.members.iter().filter(|member| member.kind != Kind::Witness));
+        let odd = self.outvoted(&leader, members.len()).await;
+        members.retain(|member| !odd.contains(&member.id));
         members.sort_by_key(|member| (member.id != leader.id, member.lag));
         let (mut first_failure, mut unchecked, mut is_in_doubt) = (None, Vec::new(), false);
         for member in members {
@@ -48,6 +50,17 @@ impl<E: Env> ClusterClient<E> {
             };
         }
         Err(first_failure.unwrap_or(NO_SNAPSHOT))
+    }
+
+    /// The members whose state differs from one that most of so many members have.
+    async fn outvoted(&self, leader: &Status, members: usize) -> Vec<NodeId> {
+        let differing = |status: &Status| Vec::from_iter(status.members.iter().filter_map(|it| it.differs_at.and(Some(it.id))));
+        if differing(leader).is_empty() {
+            return Vec::new();
+        }
+        let statuses = self.statuses().await.into_iter().filter_map(|(.., status)| status.ok());
+        let views = Vec::from_iter(statuses.filter(checks_snapshots).map(|status| differing(&status)));
+        views.iter().find(|view| 2 * views.iter().filter(|other| other == view).count() > members).cloned().unwrap_or_default()
     }
 
     /// The status of the leader after a barrier, which has to wait while the leader encodes an earlier snapshot.
@@ -132,7 +145,7 @@ const fn checks_snapshots(status: &Status) -> bool {
 /// Returns whether the state itself may be the reason why a member with this status has taken no snapshot.
 fn may_be_unreadable(status: &Status, failure: &Failure) -> bool {
     let waits_for_upgrade = status.version > status.cluster_version;
-    status.problems.iter().any(|problem| problem.kind == ProblemKind::Snapshot) || *failure == NO_SNAPSHOT && !waits_for_upgrade
+    !waits_for_upgrade && (*failure == NO_SNAPSHOT || status.problems.iter().any(|problem| problem.kind == ProblemKind::Snapshot))
 }
 
 #[cfg(test)]
@@ -147,6 +160,8 @@ mod tests {
         status.cluster_version = Some(1);
         assert!(!may_be_unreadable(&status, &NO_SNAPSHOT));
         status.problems.push(Problem { kind: ProblemKind::Snapshot, text: String::new() });
-        assert!(may_be_unreadable(&status, &NO_SNAPSHOT));
+        assert!(!may_be_unreadable(&status, &NO_SNAPSHOT), "a scheduled snapshot waits, too");
+        status.cluster_version = Some(2);
+        assert!(may_be_unreadable(&status, &Failure::Stopped));
     }
 }

@@ -61,6 +61,8 @@ pub(super) struct Search<'a, E> {
 pub(super) struct Known {
     pub record: Record,
     pub has_peers: bool,
+    /// True if a cluster begins with this folder, as after a restore.
+    pub is_new_cluster: bool,
     pub has_met_copy: bool,
 }
 
@@ -161,7 +163,7 @@ impl<E: Env> Search<'_, E> {
 
     /// One round of a node whose folder has its cluster.
     async fn resume(&self, census: Census<'_>, known: &Known) -> Result<(Record, String), Obstacle> {
-        let Known { record, has_peers, has_met_copy } = known;
+        let Known { record, has_peers, is_new_cluster, has_met_copy } = known;
         let mut copies = census.others().filter(|(_, card)| (card.cluster, card.node) == (Some(record.cluster), record.me.node));
         if let Some((seen, copy)) = copies.find(|(_, copy)| *has_met_copy || !copy.told.yields) {
             // A supervisor starts this node again, also while the other one is down. Only a founder's folder could lead alone then.
@@ -171,6 +173,18 @@ impl<E: Env> Search<'_, E> {
             let theirs = seen.status().map_or_else(|_| "starting".to_owned(), bond::side);
             let sides = format!("that one is {theirs}, and this one has not started");
             return Err(refuse(rivals::about_copy(copy.address().unwrap_or(&seen.address), &sides)));
+        }
+        // A node that works already is compared with this one after the boot.
+        let starting =
+            census.others().filter(|(seen, _)| !seen.status().is_ok_and(|it| it.role.is_some() || it.halted.is_some()));
+        let mut rivals =
+            starting.filter_map(|(seen, card)| Some((&seen.address, card.cluster.filter(|it| *it != record.cluster)?)));
+        if let Some((address, other)) = rivals.next().filter(|_| *is_new_cluster) {
+            return Err(refuse(format!(
+                "{address}: found a node of cluster {other} that starts, expected an empty one, because cluster {} begins with this \
+                 folder; restore on one machine only, keep the folders of the others, and start those with new folders",
+                record.cluster
+            )));
         }
         if *has_met_copy {
             if census.silent().next().is_some() || census.expected.is_some_and(|nodes| census.nodes().len() < nodes) {

@@ -26,7 +26,7 @@ use crate::types::{ClusterId, NodeId, Peer};
 const MAGIC: &[u8; 8] = b"SQUALLMB";
 const MEMBER: &str = "member";
 const NEXT: &str = "member-next";
-const JOINED: &str = "member-joined";
+pub(super) const JOINED: &str = "member-joined";
 pub(super) const COPIED: &str = "member-copied";
 
 /// No record is longer.

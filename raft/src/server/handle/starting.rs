@@ -207,7 +207,11 @@ impl Settings {
         };
         let found = match self.cluster {
             Some(cluster) if cluster != record.cluster => {
-                format!("cluster {}, expected one of cluster {cluster}", record.cluster)
+                format!(
+                    "cluster {}, expected one of cluster {cluster}; a restored or revived cluster has a new id, which \
+                     `Builder::cluster` needs on all nodes",
+                    record.cluster
+                )
             }
             _ if record.machine != self.machine => {
                 format!("the state machine {}, expected one of {}", record.machine, self.machine)
@@ -234,6 +238,7 @@ async fn prepare<E: Env>(
     let responder = Responder::new(Card { cluster, node, told, ..Card::default() }, settings.cluster);
     let known = known.map(|record| Known {
         has_peers: !record.peers.is_empty() || file.is_some_and(|file| file.addresses().len() > 1),
+        is_new_cluster: record.is_founder() && !content.has_joined,
         has_met_copy: content.has_met_copy,
         record,
     });
@@ -308,7 +313,7 @@ async fn start<M: Replicated, E: Env>(
         list: told.list,
         copy: Arc::default(),
         start: told.start,
-        gate: Some(survey::gate::<M>(&machine)),
+        gate: Some(survey::gate::<M>(&machine, env.clone())),
         has_slow_queries: !machine.is_quick(),
         snapshots_in_proportion: !settings.has_own_schedule && (raft.snapshots.entries, raft.snapshots.bytes) == SNAPSHOT_AFTER,
     };

@@ -151,11 +151,18 @@ impl Board {
 
     /// Takes a sample, if it is still wanted. It changes nothing, so its panic must not halt the member.
     pub(in crate::server::handle) fn offer_sample(&self, at: LogIndex, take: &dyn Fn() -> Sample) {
-        if let (Some(now), Ok(_)) = (self.clock.get(), self.sample_due.compare_exchange(at.0, 0, Relaxed, Relaxed)) {
-            let (began, sample) = (now(), catch_unwind(AssertUnwindSafe(take)));
-            let offered = sample.ok().map(|sample| (at, sample, now().0.saturating_sub(began.0)));
-            lock(&self.facts).offered = offered;
+        if self.sample_due.compare_exchange(at.0, 0, Relaxed, Relaxed).is_ok()
+            && let Some((Ok(sample), took_ns)) = self.timed(|| catch_unwind(AssertUnwindSafe(take)))
+        {
+            lock(&self.facts).offered = Some((at, sample, took_ns));
         }
+    }
+
+    /// Does some work, and returns its duration, too. Without a handle there is no clock, and the work is left out.
+    pub(in crate::server::handle) fn timed<T>(&self, work: impl FnOnce() -> T) -> Option<(T, u64)> {
+        let now = self.clock.get()?;
+        let began = now();
+        Some((work(), now().0.saturating_sub(began.0)))
     }
 }
 

@@ -35,19 +35,21 @@ use crate::types::LogIndex;
 const ROUND_NS: u64 = 500_000_000;
 const HURRIED_NS: u64 = 50_000_000;
 
-/// The pause after a sample or a failed snapshot is so many times as long as that work.
+/// The pause after a sample is so many times as long as that work.
 const REST: u64 = 100;
 
-/// The least pause after a snapshot has failed again.
+/// The same after a snapshot has failed again, and the least such pause.
+const RETRY_REST: u64 = 10;
 const RETRY_NS: u64 = 5_000_000_000;
 
 /// The file and the offset of the agreed level. A member must know it after a restart, also while another member is down.
-const PLACE: (&str, u64) = ("member-joined", 4);
+const PLACE: (&str, u64) = (super::record::JOINED, 4);
 
 /// The gate of a member. It lets only the first level pass until the survey knows better.
-pub(super) fn gate<M: Replicated>(machine: &M::Inner) -> Arc<dyn Gate> {
+pub(super) fn gate<M: Replicated>(machine: &M::Inner, env: impl Env) -> Arc<dyn Gate> {
     let Some(board) = M::surveyed(machine).map(Surveyed::board) else { return Arc::new(M::can_read as fn(&[u8]) -> bool) };
     lock(&board.facts).agreed = Some(board.used());
+    board.clock.get_or_init(|| Box::new(move || env.now()));
     board.doubt_members();
     Arc::<Board>::clone(board)
 }
@@ -56,8 +58,7 @@ pub(super) fn gate<M: Replicated>(machine: &M::Inner) -> Arc<dyn Gate> {
 pub(super) async fn begin<M: Replicated, E: Env>(Raft { inner, .. }: Raft<M, E>) {
     let Ok(shared) = inner.running() else { return };
     let Some(board) = shared.look(|node| M::surveyed(node.first_machine()).map(Surveyed::board).cloned()) else { return };
-    let (env, clock) = (inner.env.clone(), inner.env.clone());
-    board.clock.get_or_init(|| Box::new(move || clock.now()));
+    let env = inner.env.clone();
     let stored = match env.disk(DiskOp::Read { file: PLACE.0.into(), offset: PLACE.1, len: Level::BYTES }).await {
         Ok(DiskReply::Bytes(bytes)) => Level::decode(&bytes),
         _ => None,
@@ -203,7 +204,7 @@ impl<M: Replicated, E: Env> Survey<M, E> {
                 shared.note_problem(ProblemKind::Snapshot, None);
             }
             drop(shared);
-            inner.pause(inner.env.now().0.saturating_sub(began.0).saturating_mul(REST).max(RETRY_NS)).await;
+            inner.pause(inner.env.now().0.saturating_sub(began.0).saturating_mul(RETRY_REST).max(RETRY_NS)).await;
         }
     }
 }

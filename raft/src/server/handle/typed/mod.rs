@@ -15,7 +15,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use bytes::Bytes;
 
 use self::layout::{answer, no_answer, open, read_answer, read_command, stamp, to_first_format};
-use self::pieces::{Pieces, merged};
+use self::pieces::{Pieces, Trust, merged};
 use super::encoding::depth::on_large_stack;
 use super::encoding::{Format, decode, encode, encode_checked, fingerprint};
 use super::survey::{Board, Level, Sample, Surveyed};
@@ -30,7 +30,7 @@ use crate::server::tasks::lock;
 use crate::types::LogIndex;
 
 /// Commands wait for the fingerprint of a state with so many pieces. That also covers data that the pieces lack by mistake.
-const FEW_PIECES: usize = 16;
+const FEW_PIECES: usize = 64;
 
 impl<M: Machine> Replicated for M {
     type Command = M::Command;
@@ -94,6 +94,7 @@ enum Form {
 /// The data that all copies of one member's state machine share.
 struct Shared<M> {
     board: Arc<Board>,
+    trust: Arc<Mutex<Trust>>,
     failure: OnceLock<String>,
     /// States that were replaced under the node's lock. A large one takes long to drop.
     replaced: Mutex<Vec<M>>,
@@ -128,7 +129,7 @@ impl<M: Machine> Default for Typed<M> {
     fn default() -> Self {
         let level_of = |command: &[u8]| read_command::<M>(command).ok().map(|(_, level)| level);
         let board = Arc::new(Board::new(M::VERSION, level_of, to_first_format::<M>));
-        Self::sharing(Arc::new(Shared { board, failure: OnceLock::new(), replaced: Mutex::default() }))
+        Self::sharing(Arc::new(Shared { board, trust: Arc::default(), failure: OnceLock::new(), replaced: Mutex::default() }))
     }
 }
 
@@ -250,7 +251,7 @@ impl<M: Machine> StateMachine for Typed<M> {
         // After a refusal the view stays empty, so the node drops the snapshot and keeps its log.
         if board.allow_snapshot(Ok(Format::First)) {
             let _encoding = board.encoding();
-            view.pieces = Pieces::of(state).map(Arc::new);
+            view.pieces = Pieces::of(state, &self.shared.trust, board).map(Arc::new);
             if let Some(pieces) = view.pieces.as_ref().map(Arc::downgrade) {
                 board.order_check(Box::new(move || pieces.upgrade().iter().for_each(|pieces| drop(pieces.check()))));
             } else {

@@ -1,41 +1,81 @@
 //! A state in [pieces](Machine::pieces) on its way into a snapshot.
 //!
 //! No piece is written before all of them were decoded and merged. A handle does that on a thread of its own, so neither commands
-//! nor the node wait for it.
+//! nor the node wait for it. If the merged pieces differ from the state, the member does without pieces from then on.
 
-use std::sync::{Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use crate::server::handle::Machine;
 use crate::server::handle::encoding::depth::on_large_stack;
-use crate::server::handle::encoding::{Format, decode, encode, encode_as, encode_checked};
+use crate::server::handle::encoding::{Format, decode, encode, encode_as, encode_checked, fingerprint};
+use crate::server::handle::survey::Board;
 use crate::server::tasks::lock;
+
+/// Commands wait for the fingerprint of the whole state at each snapshot, until that has taken longer than this.
+const QUICK_NS: u64 = 25_000_000;
+
+/// A member's experience with the pieces of its state, since its start.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Trust {
+    /// They are compared with the state.
+    #[default]
+    Compared,
+    /// They were right when the state had become too large to compare them each time.
+    Proven,
+    /// They have differed from the state.
+    Lost,
+}
 
 /// The locks only make the pieces `Sync`.
 pub(super) struct Pieces<M> {
     pieces: Mutex<Vec<M>>,
-    /// The same pieces, which the check uses up. They share their data with the state, whereas decoded pieces would double it.
+    /// The same pieces, which the merge uses up. They share their data with the state, whereas decoded pieces would double it.
     spare: Mutex<Vec<M>>,
+    /// The fingerprint of the state, and the trust that the pieces earn if they have it, too.
+    expected: Option<(u64, Trust)>,
+    trust: Arc<Mutex<Trust>>,
+    merge: OnceLock<Result<(), String>>,
     /// The result of the check: the format in which each piece comes back.
     formats: OnceLock<Result<Vec<Format>, String>>,
 }
 
 impl<M: Machine> Pieces<M> {
-    /// Returns `None` for a state without pieces.
-    pub fn of(state: &M) -> Option<Self> {
-        let pieces = Some(state.pieces()).filter(|pieces| !pieces.is_empty())?;
-        Some(Self { pieces: pieces.into(), spare: state.pieces().into(), formats: OnceLock::new() })
+    /// Returns `None` if the state must be encoded as a whole.
+    pub fn of(state: &M, trust: &Arc<Mutex<Trust>>, board: &Board) -> Option<Self> {
+        let before = Some(*lock(trust)).filter(|trust| *trust != Trust::Lost)?;
+        let pieces = Some(state.pieces()).filter(|pieces| !pieces.is_empty())?.into();
+        // Without a handle there is no comparison, because a simulator should show the harm of wrong pieces.
+        let timed = if before == Trust::Compared { board.timed(|| fingerprint(state).ok()) } else { None };
+        let expected = timed.and_then(|(whole, took_ns)| Some((whole?, if took_ns > QUICK_NS { Trust::Proven } else { before })));
+        let (spare, merge, formats) = (state.pieces().into(), OnceLock::new(), OnceLock::new());
+        let pieces = Self { pieces, spare, expected, trust: Arc::clone(trust), merge, formats };
+        // A small state is merged at once, so that even this snapshot can do without pieces.
+        let fails = matches!(expected, Some((_, Trust::Compared))) && pieces.merge().is_err();
+        (!fails || *lock(trust) != Trust::Lost).then_some(pieces)
+    }
+
+    /// Merges the pieces and compares the result, at its first call.
+    fn merge(&self) -> Result<(), String> {
+        let merge = || {
+            let spare = Some(std::mem::take(&mut *lock(&self.spare))).filter(|spare| !spare.is_empty());
+            let state = merged(spare.ok_or("`Machine::merge` has panicked")?)?;
+            let Some((whole, earned)) = self.expected else { return Ok(()) };
+            let is_same = fingerprint(&state)? == whole;
+            *lock(&self.trust) = if is_same { earned } else { Trust::Lost };
+            if is_same {
+                return Ok(());
+            }
+            let why = "its merged pieces differ from the state";
+            tracing::warn!(target: "squall", "{why}, so this member encodes the whole state; correct `Machine::pieces` and `merge`");
+            Err(why.to_owned())
+        };
+        self.merge.get_or_init(|| on_large_stack(merge)).clone()
     }
 
     /// Checks the pieces at its first call. Returns the format of each.
     pub fn check(&self) -> Result<&[Format], String> {
-        let check = || {
-            let spare = std::mem::take(&mut *lock(&self.spare));
-            if spare.is_empty() {
-                return Err("the check of its pieces has panicked".to_owned());
-            }
-            on_large_stack(|| merged(spare).map(drop))?;
-            lock(&self.pieces).iter().map(|piece| Ok(Format::of(&encode_checked(piece, Vec::new())?))).collect()
-        };
+        self.merge()?;
+        let check = || lock(&self.pieces).iter().map(|piece| Ok(Format::of(&encode_checked(piece, Vec::new())?))).collect();
         self.formats.get_or_init(check).as_deref().map_err(Clone::clone)
     }
 
