@@ -3,13 +3,14 @@
 //! Every release reads [`Format::First`], so a value gets [`Format::Second`] only if the first one would not bring it back.
 //! That depends on the type's `Deserialize`, which the writer cannot see. So a doubtful value is decoded on trial.
 //!
-//! Not here: whether the readers know a format. Read next: `cbor` for the bytes, then `walk`, `read`, `hash` and `depth`.
+//! Not here: whether the readers know a format. Read next: `cbor` for the bytes, then `walk`, `read`, `hash`, `depth` and `rescue`.
 
 mod cbor;
 pub(super) mod depth;
 mod hash;
 mod input;
 mod read;
+pub(super) mod rescue;
 #[cfg(test)]
 mod tests;
 mod walk;

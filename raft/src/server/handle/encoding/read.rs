@@ -12,22 +12,34 @@ use super::input::{Head, Input, malformed, too_large};
 use super::{Error, Format};
 
 /// Whose limits apply to a value.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 pub(super) enum Limits {
     Own,
     /// Those of the oldest release that knows the value's format.
     Oldest,
+    /// Our own, with the guesses of a [rescue](super::rescue).
+    Guessing(&'static [Guess]),
 }
+
+/// Returns the text of the first item and the rest, if that item looks like a certain type.
+pub(super) type Guess = fn(&[u8]) -> Option<(String, &[u8])>;
 
 /// Decodes exactly one value, and passes it to `then` on a stack that is large enough to drop it.
 pub(super) fn read<T: DeserializeOwned, R>(bytes: &[u8], limits: Limits, then: impl Fn(T) -> R) -> Result<R, String> {
     let second = Format::of(bytes) == Format::Second;
-    let (input, limited) = (Input(&bytes[usize::from(second)..]), limits == Limits::Oldest && !second);
+    let (input, limited) = (Input(&bytes[usize::from(second)..]), matches!(limits, Limits::Oldest) && !second);
+    let guesses = if let Limits::Guessing(guesses) = limits { guesses } else { &[] };
     with_enough_stack(|depth| {
-        let mut reader = Reader { input, depth, second, limited, hints_left: bytes.len() };
+        let mut reader = Reader { input, depth, second, limited, guesses, hints_left: bytes.len() };
         let value = T::deserialize(&mut reader)?;
         if reader.input.0.is_empty() { Ok(then(value)) } else { Err(malformed()) }
     })
+}
+
+/// Decodes a shallow value of the first format at the beginning of some bytes.
+pub(super) fn read_first<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    let (input, depth) = (Input(bytes), &mut Depth::default());
+    T::deserialize(&mut Reader { input, depth, second: false, limited: false, guesses: &[], hints_left: 0 }).ok()
 }
 
 struct Reader<'de> {
@@ -36,6 +48,7 @@ struct Reader<'de> {
     second: bool,
     /// Whether the limits of ciborium apply.
     limited: bool,
+    guesses: &'static [Guess],
     /// Types allocate by size hints. Each entry takes a byte, so all honest hints together are at most the length of the input.
     hints_left: usize,
 }
@@ -155,6 +168,10 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        if let Some((text, rest)) = self.guesses.iter().find_map(|guess| guess(self.input.0)) {
+            self.input = Input(rest);
+            return visitor.visit_string(text);
+        }
         let mut ahead = self.input;
         match ahead.head()? {
             Head::Positive(_) => self.deserialize_u64(visitor),
@@ -177,6 +194,7 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
             Head::Single(_) | Head::Float(_) => self.deserialize_f64(visitor),
             Head::Simple(cbor::FALSE | cbor::TRUE) => self.deserialize_bool(visitor),
             Head::Simple(cbor::UNDEFINED) if self.second => self.deserialize_unit(visitor),
+            Head::Simple(cbor::NULL) if !self.guesses.is_empty() => self.deserialize_unit(visitor),
             Head::Simple(cbor::SOME) if self.second => self.deserialize_option(visitor),
             Head::Simple(cbor::NULL | cbor::UNDEFINED) => self.deserialize_option(visitor),
             Head::Simple(_) => Err(malformed()),

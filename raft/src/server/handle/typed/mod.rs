@@ -17,7 +17,8 @@ use bytes::Bytes;
 use self::layout::{answer, no_answer, open, read_answer, read_command, stamp, to_first_format};
 use self::pieces::{Pieces, Trust, merged};
 use super::encoding::depth::on_large_stack;
-use super::encoding::{Format, decode, encode, encode_checked, fingerprint};
+use super::encoding::rescue::decode_state;
+use super::encoding::{Format, encode, encode_checked, fingerprint};
 use super::survey::{Board, Level, Sample, Surveyed};
 use super::type_name::name_of;
 use super::{Machine, Raft, Replicated};
@@ -172,7 +173,7 @@ impl<M: Machine> Typed<M> {
             self.state();
         }
         let mut state = self.state.take().unwrap_or_default();
-        let merged = decode(part).and_then(|piece| state.merge(piece));
+        let merged = decode_state(part).and_then(|piece| state.merge(piece));
         self.state = OnceCell::from(state);
         merged.inspect_err(|why| self.fail_to_decode(why)).map_err(RestoreError::new)
     }
@@ -187,7 +188,7 @@ impl<M: Machine> Typed<M> {
             let state = match &self.pieces {
                 Some(pieces) => pieces.state(),
                 None if self.encoded.is_empty() => Ok(M::default()),
-                None => decode(&self.encoded),
+                None => decode_state(&self.encoded),
             };
             match state {
                 Ok(state) => drop(self.state.set(state)),

@@ -65,3 +65,16 @@ fn arrives<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T) -> Fo
     }
     Format::of(bytes)
 }
+
+#[test]
+fn a_state_that_the_oldest_release_could_not_read_back_opens_unless_a_guess_would_change_it() {
+    fn rescued<T: Serialize + DeserializeOwned + PartialEq>(value: T) -> Result<bool, String> {
+        let (state, mut bytes) = ((HOME, Flat { id: 1, rest: Tagged::Full { value } }), Vec::new());
+        ciborium::into_writer(&state, &mut bytes).expect("it is written");
+        assert!(decode::<(IpAddr, Flat<Tagged<T>>)>(&bytes).is_err());
+        rescue::decode_state(&bytes).map(|copy| state == copy)
+    }
+    assert_eq!(rescued((HOME, SocketAddr::from(([1_u16; 8], 7)), [1_u8; 4], (), None::<u8>)), Ok(true));
+    assert_eq!(rescued((Ipv4Addr::LOCALHOST, [1_u8; 5])), Ok(true));
+    assert!(rescued((Ipv4Addr::LOCALHOST, Either::<String, _>::Right([1_u8; 4]))).is_err());
+}
