@@ -9,6 +9,7 @@ mod messages;
 #[cfg(test)]
 mod same;
 mod size;
+mod snapshot;
 mod speed;
 mod squall;
 
@@ -53,11 +54,12 @@ async fn main() -> Result<()> {
     }
     let measured = match arguments[..] {
         [] => speed::of_the_handle(&place).await,
+        ["snapshot"] => snapshot::measure(&place).await,
         ["store"] => speed::of_the_store(&place).await,
         ["store-size"] => size::measure(&place).await,
         ["log"] => log::beside_a_file(&place),
         ["log-size"] => log::by_size(&place).await,
-        _ => return Err("expected no argument, `store`, `store-size`, `log` or `log-size`".into()),
+        _ => return Err("expected no argument, `snapshot`, `store`, `store-size`, `log` or `log-size`".into()),
     };
     std::fs::remove_dir_all(&place)?;
     measured

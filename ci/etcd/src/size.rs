@@ -1,7 +1,7 @@
 //! Measures how the object store grows with its keys: one member in a process of its own, with the default settings.
 
 use std::path::Path;
-use std::process::Command;
+use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
 use squall_raft::Native;
@@ -49,8 +49,12 @@ fn key(number: u64) -> String {
 }
 
 pub fn memory_mib(member: &Processes) -> Result<u64> {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", member.0[0].id()))?;
-    let kib = status.split_once("VmRSS:").and_then(|(_, rest)| rest.split_whitespace().next()).unwrap_or_default();
+    mib_of(&member.0[0], "VmRSS:")
+}
+
+pub fn mib_of(process: &Child, field: &str) -> Result<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", process.id()))?;
+    let kib = status.split_once(field).and_then(|(_, rest)| rest.split_whitespace().next()).unwrap_or_default();
     Ok(kib.parse::<u64>()? >> 10)
 }
 
