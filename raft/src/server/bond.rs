@@ -25,11 +25,17 @@ pub(super) struct Bond {
     /// Given addresses that may lead to any member, such as a load balancer. One connection tries them at a time, so that a
     /// balancer that takes turns comes to each member.
     pub entrances: Option<tokio::sync::Mutex<Vec<String>>>,
+    /// True if the connections log no trouble, because others to the same members do.
+    pub is_quiet: bool,
     /// The last handshake of each member.
     met: Mutex<BTreeMap<NodeId, (BootNumber, Option<String>)>>,
 }
 
 impl Bond {
+    pub fn quiet() -> Self {
+        Self { is_quiet: true, ..Self::default() }
+    }
+
     pub fn through(entrances: Vec<String>) -> Self {
         Self { entrances: (!entrances.is_empty()).then(|| entrances.into()), ..Self::default() }
     }

@@ -251,7 +251,7 @@ impl<E: Env> Connector<E> {
     fn note(&self, trouble: Trouble) {
         let mut known = lock(&self.trouble);
         let kind = |trouble: &Trouble| (std::mem::discriminant(trouble), trouble.denial());
-        if known.as_ref().map(kind) != Some(kind(&trouble)) {
+        if known.as_ref().map(kind) != Some(kind(&trouble)) && !self.bond.is_quiet {
             tracing::warn!(target: "squall", member = %self.options.node, %trouble, "cannot reach a member");
         }
         *known = Some(trouble);

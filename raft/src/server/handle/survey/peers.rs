@@ -9,6 +9,7 @@ use tokio::sync::oneshot;
 
 use super::levels::{Level, Told};
 use crate::node::request::{Reply, Request};
+use crate::server::bond::Bond;
 use crate::server::client::{Client, Options};
 use crate::server::env::Env;
 use crate::server::handle::typed::layout::stamp;
@@ -37,7 +38,8 @@ impl<E: Env> Peers<E> {
             peer.link.take_if(|(address, client)| member.address.as_ref() != Some(address) || client.trouble().is_some());
             let (tell, answer) = oneshot::channel();
             if let Some(address) = &member.address {
-                let connect = || Arc::new(Client::new(env.clone(), Options::new(own.cluster, member.id, address)));
+                let options = Options::new(own.cluster, member.id, address);
+                let connect = || Arc::new(Client::bound(env.clone(), options, Bond::quiet().into()));
                 let client = Arc::clone(&peer.link.get_or_insert_with(|| (address.clone(), connect())).1);
                 env.spawn(async move { drop(tell.send(ask(&client, known).await)) });
             }
