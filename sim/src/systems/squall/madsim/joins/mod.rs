@@ -1,7 +1,8 @@
 //! A storm for the handle: nodes found a cluster, join at the same time, crash behind each of their writes, and lose their disks.
 //!
 //! Each node is started again with the same settings, as a service manager does. It writes and reads through its own handle. A
-//! run demands one cluster, a linearizable history, no false alarm, and in the end exactly one voter at each address.
+//! run demands one cluster, a linearizable history, no false alarm, voters that never become fewer, and in the end exactly one
+//! voter at each address.
 //!
 //! The faults are drawn here, or come from the general scenarios ([`scenarios`]).
 //! `SQUALL_SEED=B SQUALL_SEEDS=N` runs the seeds B to B+N-1.
@@ -62,6 +63,8 @@ struct Told {
     clusters: BTreeSet<ClusterId>,
     /// For each node that serves: the addresses of the voters at its last read, if there are no other members.
     voters: BTreeMap<usize, Vec<String>>,
+    /// True once each machine has had a voter.
+    was_whole: bool,
     errors: Vec<String>,
     /// Observations that the triggers have not seen yet, each behind its machine.
     observed: Vec<(usize, Observation)>,
@@ -80,7 +83,9 @@ impl Told {
     fn is_whole(&mut self, nodes: usize) -> bool {
         let expected = Vec::from_iter((0..nodes).map(address));
         self.voters.values_mut().for_each(|voters| voters.sort());
-        self.voters.len() == nodes && self.voters.values().all(|voters| *voters == expected)
+        let is_whole = self.voters.len() == nodes && self.voters.values().all(|voters| *voters == expected);
+        self.was_whole |= is_whole;
+        is_whole
     }
 
     /// Notes an operation. Its outcome stays unknown if its node crashes.
@@ -115,6 +120,7 @@ async fn serve(at: usize, list: Vec<String>, machine: Machine, told: Arc<Mutex<T
     let raft = match builder.tap(scenarios::Watcher(at, Arc::clone(&told))).start_in(machine.clone(), boot).await {
         Ok(raft) => raft.within(Duration::from_secs(2)),
         Err(BuildError::Join(_)) => return machine.crashed.notify_one(),
+        Err(BuildError::Removed) => return join_anew(at, &machine, &told),
         Err(other) => return lock(&told).errors.push(format!("machine {at}: {other}")),
     };
     lock(&told).clusters.insert(raft.status().cluster);
@@ -138,8 +144,20 @@ async fn serve(at: usize, list: Vec<String>, machine: Machine, told: Arc<Mutex<T
         lock(&told).voters.insert(at, voters.collect());
         sleep(Duration::from_millis(between(machine.entropy(), 20, 300))).await;
     }
-    let ended = raft.ended().await;
-    lock(&told).errors.push(format!("machine {at}: {ended}"));
+    match raft.ended().await {
+        squall_raft::Failure::Removed => join_anew(at, &machine, &told),
+        ended => lock(&told).errors.push(format!("machine {at}: {ended}")),
+    }
+}
+
+/// Gives a removed member an empty disk, as its operator would. A silent voter may lose its place only while the cluster grows,
+/// because each later node has a predecessor at its own address.
+fn join_anew(at: usize, machine: &Machine, told: &Mutex<Told>) {
+    if lock(told).was_whole {
+        return lock(told).errors.push(format!("machine {at}: found it removed, expected that only lost disks are replaced"));
+    }
+    lock(&machine.hardware).empty();
+    machine.crashed.notify_one();
 }
 
 struct Host {

@@ -29,13 +29,21 @@ use crate::systems::squall::settings::address;
 /// The period at which triggers and orders are looked at.
 const POLL: Duration = Duration::from_millis(2);
 
-/// Hands the observations of a machine's member to the triggers.
+/// Hands the observations of a machine's member to the triggers, and checks the changes that it makes as a leader.
 pub(super) struct Watcher(pub usize, pub Arc<Mutex<Told>>);
 
 impl<S: StateMachine> Tap<S> for Watcher {
     fn effect(&mut self, _: LocalTime, effect: &Effect<Node<S>>) {
         if let Effect::Observe(observation) = effect {
             lock(&self.1).observed.push((self.0, *observation));
+        }
+    }
+
+    fn settled(&mut self, _: LocalTime, node: &Node<S>) {
+        let Some(core) = node.core().filter(|core| core.role().kind() == RoleKind::Leader) else { return };
+        let (before, now) = (core.members_at(core.commit_index()).voters().len(), core.membership().voters().len());
+        if now < before {
+            lock(&self.1).errors.push(format!("machine {}: found a change to {now} voters, expected at least {before}", self.0));
         }
     }
 }
