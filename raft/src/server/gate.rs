@@ -4,7 +4,7 @@
 //! Not here: how members learn each other's versions (`handle/survey`).
 
 use std::fmt;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, RefUnwindSafe, catch_unwind};
 
 use bytes::Bytes;
 use tokio::sync::mpsc;
@@ -44,7 +44,7 @@ pub(super) enum Passage {
 pub(super) type Check = Box<dyn FnOnce() + Send>;
 
 /// A handle's knowledge of commands, answers and snapshots. The defaults suit a state machine of bytes.
-pub(super) trait Gate: fmt::Debug + Send + Sync {
+pub(super) trait Gate: fmt::Debug + Send + Sync + RefUnwindSafe {
     fn for_command(&self, command: &[u8]) -> Passage;
 
     fn for_snapshot(&self) -> Passage {

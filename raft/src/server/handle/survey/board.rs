@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::panic::{AssertUnwindSafe, RefUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -47,6 +47,9 @@ pub struct Board {
     pub(super) hurry: Notify,
     pub(super) clock: OnceLock<Box<dyn Fn() -> LocalTime + Send + Sync>>,
 }
+
+/// A server is unwind safe, so its gate must be. Only the clock lacks the trait, and that is only read.
+impl RefUnwindSafe for Board {}
 
 #[derive(Default)]
 pub(super) struct Facts {
