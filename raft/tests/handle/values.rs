@@ -31,6 +31,9 @@ enum Value {
         #[serde(skip_serializing_if = "Vec::is_empty")]
         list: Vec<u8>,
     },
+    /// Nothing in its encoding shows that it cannot be read back.
+    #[serde(skip_deserializing)]
+    Unread,
 }
 
 /// It has one piece for each value if it has the key [`IN_PIECES`]. It cannot merge [`UNMERGED`], and loses [`FORGOTTEN`].
@@ -47,6 +50,7 @@ enum Command {
     Remove(u8),
     Text(u8, usize),
     Careless(u8),
+    Unread(u8),
     /// One of three members stores another value than the others.
     Gamble(u8),
 }
@@ -63,6 +67,7 @@ impl Machine for Values {
             Command::Remove(key) => self.0.remove(&key).and(None),
             Command::Text(key, bytes) => self.0.insert(key, Value::Text("x".repeat(bytes))),
             Command::Careless(key) => self.0.insert(key, Value::Careless { list: Vec::new() }),
+            Command::Unread(key) => self.0.insert(key, Value::Unread),
             Command::Gamble(key) => self.0.insert(key, Value::Set([GAMBLES.fetch_add(1, Ordering::Relaxed) % 3 / 2].into())),
         }
     }
@@ -128,7 +133,8 @@ async fn a_state_that_cannot_be_read_back_makes_no_snapshot_and_no_backup_until_
     };
     tokio::join!(
         refuses(1, 2, Command::Careless(2), "missing field `list`"),
-        refuses(IN_PIECES, 2, Command::Careless(2), "missing field `list`"),
+        refuses(1, 1, Command::Unread(1), "unknown variant"),
+        refuses(IN_PIECES, 2, Command::Unread(2), "unknown variant"),
         refuses(IN_PIECES, UNMERGED, Command::Text(UNMERGED, 1), "it does not fit"),
     );
 }
