@@ -55,7 +55,7 @@ pub(super) const OLDEST_LENT_BYTES_MAX: usize = 4096;
 /// The deepest containers that ciborium reads.
 pub(super) const OLDEST_LEVELS_MAX: usize = 256;
 
-/// Whether a conversion to `f64` and back would change the bits.
+/// True if a conversion to `f64` and back would change the bits.
 #[inline]
 pub(super) fn is_signalling(number: f32) -> bool {
     number.is_nan() && number.to_bits() & (1 << 22) == 0
@@ -105,7 +105,7 @@ impl Writer {
 }
 
 impl Sink for Writer {
-    /// Whether the container ends with [`BREAK`].
+    /// True if the container ends with [`BREAK`].
     type Open = bool;
 
     #[inline]

@@ -169,7 +169,7 @@ impl<'de> Input<'de> {
         i128::try_from(bits).map(|number| if negative { !number } else { number }).map_err(|_| too_large())
     }
 
-    /// Whether an integer is negative, and the integer or its complement.
+    /// Returns whether an integer is negative, and the integer or its complement.
     #[inline]
     fn integer(&mut self) -> Result<(bool, u128), Error> {
         loop {

@@ -11,7 +11,7 @@ use super::depth::{Depth, Level, with_enough_stack};
 use super::input::{Head, Input, malformed, too_large};
 use super::{Error, Format};
 
-/// Whose limits apply to a value.
+/// The limits that apply to a value.
 #[derive(Clone, Copy)]
 pub(super) enum Limits {
     Own,
@@ -46,7 +46,7 @@ struct Reader<'de> {
     input: Input<'de>,
     depth: &'de mut Depth,
     second: bool,
-    /// Whether the limits of ciborium apply.
+    /// True if the limits of ciborium apply.
     limited: bool,
     guesses: &'static [Guess],
     /// Types allocate by size hints. Each entry takes a byte, so all honest hints together are at most the length of the input.

@@ -40,7 +40,7 @@ pub(super) struct Seen {
     pub(super) fragile: u64,
 }
 
-/// Whether equal containers show their entries in the same order.
+/// True if equal containers show their entries in the same order.
 #[derive(Clone, Copy)]
 pub(super) enum Order {
     Fixed,
