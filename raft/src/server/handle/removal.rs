@@ -1,7 +1,7 @@
 //! Finds out from a peer that this member was removed. No log tells that to a member that was away until the entry was purged.
 //!
-//! A peer may be behind, and its last change may never be committed. So only a committed configuration counts, and only if it is no
-//! older than the member's own.
+//! A peer may be behind, and its last change may never be committed. So only a committed configuration counts, and only if the
+//! peer has committed the index of the member's own.
 //!
 //! Not here: the choice of the peers, and the stop ([`super::upkeep`]).
 
@@ -32,9 +32,11 @@ impl<M: Replicated, E: Env> Inner<M, E> {
             node.core().is_some_and(|core| {
                 let (own_since, own) = core.present_members();
                 // A crash may have taken the entry that added it. A peer that lacks this entry, too, proves nothing.
-                let was_added =
-                    own.contains(self.id) || core.members_at(LogIndex(own_since.0.saturating_sub(1))).contains(self.id);
-                was_added && proves_removal(self.id, own_since, peer, since, &members)
+                let earlier = [LogIndex(own_since.0.saturating_sub(1)), core.log().head().index];
+                let was_added = own.contains(self.id) || earlier.iter().any(|at| core.members_at(*at).contains(self.id));
+                // Later changes may hide that entry here. A present leader has it in any case, because it was committed.
+                let has_all = own_since > LogIndex(0) && peer.is_leader() && peer.term >= core.hard_state().term;
+                (was_added || has_all) && proves_removal(self.id, own_since, peer, since, &members)
             })
         });
         if is_proved {
@@ -48,7 +50,7 @@ impl<M: Replicated, E: Env> Inner<M, E> {
 fn proves_removal(me: NodeId, own_since: LogIndex, peer: &Status, since: LogIndex, members: &Configuration) -> bool {
     // The first members of a node stem from its settings, and from no entry.
     let is_committed = LogIndex(0) < since && since <= peer.commit_index && members.contains(peer.id);
-    is_committed && own_since <= since && !members.contains(me)
+    is_committed && own_since <= peer.commit_index && !members.contains(me)
 }
 
 #[cfg(test)]
@@ -63,6 +65,7 @@ mod tests {
             proves_removal(NodeId(1), LogIndex(own_since), &peer, LogIndex(since), &voters(ids))
         };
         assert!(proves(10, [2, 3, 4], 20, 20));
+        assert!(proves(25, [2, 3, 4], 20, 30), "its own last change was never committed");
         assert!(!proves(10, [1, 3, 4], 20, 20), "it is a member");
         assert!(!proves(10, [2, 3, 4], 20, 19), "the change may be lost");
         assert!(!proves(10, [2, 3, 4], 5, 9), "the peer is behind");

@@ -319,6 +319,12 @@ fn handles_outlast_the_general_scenarios() {
     assert!(is_chosen || kinds == ["crash", "cut", "lost disk", "order", "pause", "stall"].into(), "{kinds:?}");
 }
 
+/// In this run, a member gets its removal together with a later change, so its log never tells it.
+#[test]
+fn a_member_whose_log_has_passed_its_removal_learns_of_it() {
+    assert_eq!(run(2687, Some(Turns::bundled(1).plan(2687))).err(), None);
+}
+
 #[test]
 fn one_seed_decides_a_run_of_handles() {
     let history = || run(7, Some(Turns::bundled(1).plan(0))).map(|told| told.operations);
