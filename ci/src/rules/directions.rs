@@ -30,6 +30,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("ci/storm", &["squall-sim"]),
     // Likewise. It runs the engine beside its last release.
     ("ci/upgrade", &["squall-raft"]),
+    // Likewise. It names the released paths.
+    ("ci/released/paths", &["squall-raft", "squall-ctl", "squall-services", "squall-checkers", "squall-sim"]),
     ("ci", &[]),
 ];
 
