@@ -31,6 +31,7 @@ use super::single::{How, start};
 use crate::plan::Plan;
 use crate::run::Run;
 use crate::run::settings::SettingsError;
+pub use crate::system::Facts;
 use crate::system::{Survey, System};
 use crate::world::{Observer, WorldEvent};
 
@@ -111,21 +112,6 @@ pub struct Walk {
     pub facts: Facts,
     /// Crash points with a violation.
     pub failures: Vec<(Point, Box<Violation>)>,
-}
-
-/// Facts that show how much a run offers to a walk.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Facts {
-    /// Disk operations of all nodes.
-    pub disk_operations: u64,
-    /// Segments that follow a full one, at the node with the most.
-    pub rotations: u64,
-    /// Truncations that reached back before the newest segment.
-    pub truncations_over_segments: u64,
-    /// Votes for another node.
-    pub votes: u64,
-    /// The highest index that a node has committed.
-    pub commits: u64,
 }
 
 /// The part of a run to walk.

@@ -15,41 +15,19 @@ use super::verdict::{self, Did, Failure, Verdict};
 use super::{determinism, panics};
 use crate::arena::{Arena, ArenaKind};
 use crate::plan::Plan;
+use crate::run::Run;
 use crate::run::finish::Outcome;
+pub use crate::run::options::How;
 use crate::run::record::course::{Course, Steering};
 use crate::run::settings::SettingsError;
 use crate::run::tape::{Line, Recorder};
 use crate::run::text::Seconds;
-use crate::run::{Options, Run};
 use crate::scenario::{Expect, Mark};
 use crate::system::{InArena, System};
 use crate::world::Observer;
 
 /// The message for a difference that does not appear again.
 const ELUSIVE: &str = "two runs of one seed differ, and two more that were compared event by event do not";
-
-/// The settings for running a seed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct How {
-    /// The arena.
-    pub arena: ArenaKind,
-    /// Checkers and limits.
-    pub options: Options,
-    /// Run the seed twice and compare, event by event if necessary.
-    pub twice: bool,
-    /// Give each run its own thread and a limit of wall time. Every arena except the world does this anyway.
-    pub apart: bool,
-    /// The mutant that is active in every node.
-    #[cfg(feature = "mutants")]
-    pub bug: Option<squall_raft::mutants::Mutant>,
-}
-
-impl How {
-    /// True if each run has its own thread.
-    const fn is_apart(self) -> bool {
-        self.apart || !matches!(self.arena, ArenaKind::World)
-    }
-}
 
 /// A seed with its verdict.
 #[derive(Clone, Debug)]
@@ -140,7 +118,7 @@ pub fn start_in<S: System, A: Arena<S::Process>>(
     how: How,
     observer: &mut dyn Observer<S::Process>,
 ) -> Result<Run<S, A>, SettingsError> {
-    subject.boot(Arc::clone(plan), how, observer)
+    Run::boot(Arc::clone(plan), subject, how, observer)
 }
 
 /// Runs a plan on a [`Subject`](crate::Subject) and judges it. A panic in the system under test becomes a verdict.

@@ -7,19 +7,19 @@ use squall_raft::types::NodeId;
 use crate::arena::Arena;
 use crate::run::faults::actions::Action;
 use crate::run::{Both, Phase, Run};
-use crate::system::{System, Watcher};
+use crate::system::{Notice, System, Watcher};
 
 impl<S: System> Run<S> {
     /// Ends a node's process by a power loss or by a kill. Returns false if the process does not run.
     pub(crate) fn crash(&mut self, node: NodeId, power: bool, observer: &mut Watcher<'_, S>) -> bool {
-        S::act(self, &if power { Action::PowerLoss(node.0) } else { Action::Kill(node.0) }, observer);
+        self.tell(Notice::FaultActs(&if power { Action::PowerLoss(node.0) } else { Action::Kill(node.0) }), observer);
         let mut both = Both::of(&mut self.judge, observer);
         if power { Arena::power_loss(&mut self.arena, node, &mut both) } else { Arena::kill(&mut self.arena, node, &mut both) }
     }
 
     /// Restarts a node.
     pub(crate) fn restart(&mut self, node: NodeId, observer: &mut Watcher<'_, S>) {
-        S::starts(self, node, observer);
+        self.tell(Notice::Starts(node), observer);
         Arena::start(&mut self.arena, node, &mut Both::of(&mut self.judge, observer));
     }
 

@@ -23,8 +23,8 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     fn has_reached(&self, mark: Mark) -> bool {
         match mark {
             Mark::LinkFlapped => self.faults.has_flapped(),
-            Mark::ClientRetried => self.totals.retried > 0,
-            Mark::UnknownOutcome => self.totals.unknown > 0,
+            Mark::ClientRetried => self.clients.totals().retried > 0,
+            Mark::UnknownOutcome => self.clients.totals().unknown > 0,
             _ => self.sight().marks.has_reached(mark),
         }
     }

@@ -12,21 +12,25 @@
 //! run without such a core ends at once.
 //!
 //! A run has one thread, and its plan is its only input. It is the same for every system under test. Not here: many runs and panics ([`crate::campaign`]). Read
-//! next: [`Run`], then [`clients`], [`faults`], `phases`, [`finish`].
+//! next: [`Run`], then [`clients`], [`faults`], `phases`, [`finish`]. A system sees only `context`.
 
 mod alarms;
 pub mod clients;
+pub(crate) mod context;
 mod crash;
 pub(crate) mod disorder;
 mod excluded;
 pub mod faults;
+pub(crate) mod options;
 pub(crate) mod phases;
 pub(crate) mod record;
 pub mod settings;
 pub(crate) mod sight;
+mod tried;
 
 pub use self::clients::{live, subject};
 pub use self::faults::atlas;
+pub use self::options::Options;
 pub use self::phases::{clique, finish};
 pub use self::record::{tape, text};
 pub use self::sight::cluster;
@@ -39,23 +43,27 @@ use squall_checkers::violation::{Need, Property, Violation};
 use squall_raft::process::Process;
 use squall_raft::types::NodeId;
 
-pub(crate) use self::alarms::AlarmToken;
-use self::clients::{Client, ClientAction, ClientContext, HistoryOf, Sources, Totals};
+use self::alarms::AlarmToken;
+use self::clients::all::Clients;
+use self::clients::{Client, ClientAction, ClientContext, Sources};
 use self::faults::actions::Outputs;
 use self::faults::{Calm, Faults};
 use self::finish::Outcome;
 use self::live::Live;
-use self::phases::safety::Lurking;
+use self::options::How;
+use self::phases::liveness::Healing;
 use self::phases::supervisor::Supervisor;
+use self::settings::SettingsError;
 use self::sight::Sight;
+use self::tried::Tried;
 use crate::arena::{Arena, Watch};
 #[expect(deprecated, reason = "it stays for those who use it")]
 pub use crate::deprecated::orders;
 use crate::entropy::Entropy;
 use crate::plan::Plan;
-use crate::scenario::{Capability, Mark, Quiet};
-use crate::system::{Described, Judging, RequestOf, System, Watcher, found_by};
-use crate::world::{ClientId, Observer, RequestHandle, Settings, Step, World, WorldEvent};
+use crate::scenario::Mark;
+use crate::system::{Abilities, Described, Hooks, Judging, Notice, RequestOf, Setup, System, Watcher, found_by};
+use crate::world::{ClientId, Observer, RequestHandle, Step, World, WorldEvent};
 
 /// How long clients continue after the healing, in largest election timeouts. The upper limit is half of the settle time.
 const WORK_AFTER_HEALING: u64 = 4;
@@ -66,65 +74,32 @@ const EVENTS_PER_SECOND_MAX: u64 = 4_000_000;
 /// The events that may happen at one instant. With more, time does not advance.
 const EVENTS_PER_INSTANT_MAX: u64 = 1_000_000;
 
-/// Options of a run. None of them changes the trace hash.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Options {
-    /// Turns checkers and marks on.
-    pub checks: bool,
-    /// The most configurations that the linearizability checker may explore. The limit is lower if more than 64
-    /// operations are in flight on one key.
-    pub search_max: u64,
-    /// Keeps the clients' history as text, for [`Outcome::history`].
-    pub history: bool,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self { checks: true, search_max: 2_000_000, history: false }
-    }
-}
+/// The client and the handle of the requests that a system sends by itself.
+const OPERATOR: (ClientId, RequestHandle) = (ClientId(0), RequestHandle(0));
 
 /// A run in progress. If the arena can be cloned, so can the run, and both copies continue identically.
 ///
 /// `S` is the system under test, such as a [`Subject`](crate::Subject).
 #[derive(Clone)]
 pub struct Run<S: System, A = World<<S as System>::Process>> {
-    pub(crate) plan: Arc<Plan>,
-    pub(crate) system: S,
-    /// The records of the system's hooks.
-    pub(crate) state: S::State,
-    pub(crate) options: Options,
-    pub(crate) arena: A,
-    pub(crate) judge: S::Judge,
-    pub(crate) faults: Faults,
-    pub(crate) clients: Vec<Client<S>>,
+    plan: Arc<Plan>,
+    system: S,
+    hooks: S::Hooks,
+    options: Options,
+    arena: A,
+    judge: S::Judge,
+    faults: Faults,
+    tried: Tried,
+    clients: Clients<S>,
     /// A reused buffer, empty between steps.
     actions: Vec<ClientAction<RequestOf<S>>>,
-    pub(crate) history: HistoryOf<S>,
-    pub(crate) sources: Option<Sources>,
-    live: Option<Live<S::Spec>>,
-    pub(crate) totals: Totals,
     late: Vec<(ClientId, NodeId, RequestOf<S>)>,
-    pub(crate) phase: Phase,
-    /// The nodes that must make progress, in ascending order: every node, or the core in the liveness phase.
-    pub(crate) core: Vec<NodeId>,
-    /// The nodes that clients ask, in ascending order: the core, and a leader that has removed all of it.
-    pub(crate) asked: Vec<NodeId>,
-    /// By place in the plan: true for a fault that took effect, false for one that the atlas forbade or a node refused.
-    pub(crate) tried: BTreeMap<u32, bool>,
-    lurking: Vec<Lurking>,
+    phase: Phase,
+    healing: Healing,
     /// The time at which each mark of `never` was reached.
     excluded_at_ns: BTreeMap<Mark, u64>,
     /// Restarts nodes that halted.
-    pub(crate) supervisor: Supervisor,
-    /// The end of the safety phase.
-    pub(crate) healed_at_ns: u64,
-    /// The system's progress at that time.
-    pub(crate) progress_at_healing: u64,
-    /// From this time on nothing disturbs the cluster, not even late duplicates.
-    pub(crate) quiet_at_ns: u64,
-    /// The requests that end with the safety phase.
-    pub(crate) quiet_healing: Option<Quiet>,
+    supervisor: Supervisor,
     /// Set if a fault of the plan has the target `Spare`. Other runs save the look at all disks.
     hits_spare: bool,
     instant: (u64, u64),
@@ -134,23 +109,13 @@ pub struct Run<S: System, A = World<<S as System>::Process>> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Phase {
+enum Phase {
     /// Faults happen.
     Safety,
     /// All is healed; clients still begin operations.
     Healed,
     /// Clients begin no more operations.
     Draining,
-}
-
-/// The parts of a run that its system supplies.
-pub(crate) struct Parts<S: System> {
-    pub system: S,
-    pub state: S::State,
-    pub nodes: Vec<(NodeId, <S::Process as Process>::Config)>,
-    pub settings: Settings,
-    /// The faults that the system cannot meet.
-    pub cannot: Vec<Capability>,
 }
 
 /// The reason why a run is over.
@@ -164,9 +129,15 @@ enum Ending {
     Violated(Box<Violation>),
 }
 
+impl Ending {
+    fn found_by(check: &str, violation: Box<Violation>) -> Self {
+        Self::Violated(found_by(check, violation))
+    }
+}
+
 /// Passes events to the run's own observer and to a second one. The second one is a trait object, so that a run is
 /// compiled only once for each arena.
-pub(crate) struct Both<'a, P, J> {
+struct Both<'a, P, J> {
     judge: &'a mut J,
     other: &'a mut dyn Observer<P>,
     is_watched: bool,
@@ -198,58 +169,59 @@ impl<P: Process, J: Observer<P>> Observer<P> for Both<'_, P, J> {
 }
 
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
-    /// Puts a run together. Nothing has happened in it yet: the outputs are for [`Self::begin`].
-    pub(crate) fn assemble(
-        plan: Arc<Plan>,
-        options: Options,
-        Parts { system, state, nodes, settings, cannot }: Parts<S>,
-        judge: impl FnOnce(&Plan, Watch) -> S::Judge,
-    ) -> (Self, Outputs) {
+    /// Boots a run of a system.
+    ///
+    /// # Errors
+    /// If the system rejects the plan's settings.
+    pub(crate) fn boot(plan: Arc<Plan>, system: &S, how: How, observer: &mut Watcher<'_, S>) -> Result<Self, SettingsError> {
+        let setup = system.set_up(plan, how, Abilities::of::<_, A>())?;
+        Ok(Self::assemble(system.clone(), setup, how.options, observer))
+    }
+
+    /// Puts a run together, and begins it.
+    pub(crate) fn assemble(system: S, setup: Setup<S>, options: Options, observer: &mut Watcher<'_, S>) -> Self {
+        let Setup { plan, hooks, judge, nodes, settings, driver, cluster_clients, cannot, ignored } = setup;
         let (entropy, mut outputs) = (Entropy::new(plan.seed), Outputs::default());
         let faults = Faults::new(Arc::new(plan.faults.clone()), entropy, calm(&plan), plan.safety.0, &mut outputs);
-        let faults = faults.without(A::CANNOT).without(&cannot);
+        let mut faults = faults.without(A::CANNOT).without(&cannot);
+        faults.ignores(ignored);
         let (checks, spec) = (options.checks, system.spec());
         let disks = checks && A::PROVIDES.contains(&Need::GhostDisks);
         let watch = Watch { checks, disks, triggers: faults.waits_for_events(), commands: options.history || spec.is_none() };
         let spec = spec.filter(|_| checks && A::PROVIDES.contains(&Need::ClientHistory));
+        let live = spec.map(|spec| Live::new(spec, options.search_max));
         let mut run = Self {
             arena: A::new(entropy, nodes, settings),
-            judge: judge(&plan, watch),
+            judge: judge(&hooks, &plan, watch),
             faults,
-            clients: (0..plan.clients.len()).map(|position| Client::new(Arc::clone(&plan), position)).collect(),
+            tried: Tried::default(),
+            clients: Clients::new(&plan, &cluster_clients, watch.commands.then(Sources::default), live),
             actions: Vec::new(),
-            history: HistoryOf::<S>::default(),
-            sources: watch.commands.then(Sources::default),
-            live: spec.map(|spec| Live::new(spec, options.search_max)),
-            totals: Totals::default(),
             late: Vec::new(),
             phase: Phase::Safety,
-            core: (1..=plan.nodes).map(NodeId).collect(),
-            asked: (1..=plan.nodes).map(NodeId).collect(),
-            tried: BTreeMap::new(),
-            lurking: Vec::new(),
+            healing: Healing::new(plan.nodes),
             excluded_at_ns: BTreeMap::new(),
             supervisor: Supervisor::new(entropy),
-            healed_at_ns: 0,
-            progress_at_healing: 0,
-            quiet_at_ns: u64::MAX,
-            quiet_healing: None,
             hits_spare: plan.faults.iter().any(|fault| fault.what.hits_spare()),
             instant: (0, 0),
             ended: None,
             wrong_at_ns: None,
             plan,
             system,
-            state,
+            hooks,
             options,
         };
         run.arena.watched(watch);
         run.arena.measure(S::Process::payload_bytes);
-        (run, outputs)
+        if let Some(limits) = driver {
+            run.arena.limit_driver(limits);
+        }
+        run.begin(outputs, observer);
+        run
     }
 
     /// Boots every node and sets the first alarms.
-    pub(crate) fn begin(&mut self, outputs: Outputs, observer: &mut Watcher<'_, S>) {
+    fn begin(&mut self, outputs: Outputs, observer: &mut Watcher<'_, S>) {
         let mut both = Both::of(&mut self.judge, observer);
         for clock in &self.plan.clocks {
             let Some(node) = clock.node() else { continue };
@@ -261,20 +233,20 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         }
         self.wake(self.plan.safety.0, AlarmToken::SafetyEnds, observer);
         self.obey(outputs, observer);
-        S::began(self, observer);
-        for client in disorder::start_order(self.clients.len()) {
+        self.tell(Notice::Began, observer);
+        for client in disorder::start_order(self.plan.clients.len()) {
             self.with_client(client, observer, |client, context| client.start(context));
         }
         observer.stepped(self.arena.now(), self.arena.events(), &self.arena);
     }
 
     #[inline]
-    pub(crate) fn sight(&self) -> &Sight {
+    fn sight(&self) -> &Sight {
         self.judge.sight()
     }
 
     #[inline]
-    pub(crate) fn sight_mut(&mut self) -> &mut Sight {
+    fn sight_mut(&mut self) -> &mut Sight {
         self.judge.sight_mut()
     }
 
@@ -296,10 +268,16 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         &self.arena
     }
 
+    /// Gives the arena up, for tests that go on without the run.
+    #[cfg(all(test, madsim))]
+    pub(crate) fn into_arena(self) -> A {
+        self.arena
+    }
+
     /// By place in the plan: true for a fault that took effect, false for one that the atlas forbade or a node refused.
     #[must_use]
     pub const fn tried(&self) -> &BTreeMap<u32, bool> {
-        &self.tried
+        self.tried.by_fault()
     }
 
     /// Runs to the end and judges it.
@@ -318,20 +296,24 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Carries out one event of the arena and everything that follows from it.
     pub fn step(&mut self, observer: &mut Watcher<'_, S>) {
         let step = self.arena.step(&mut Both::of(&mut self.judge, observer));
-        S::audit(self);
+        if self.are_hooks_due() {
+            self.tell(Notice::Stepped, observer);
+        }
         match step {
             Step::Internal => {}
             Step::AtDiskOp { node, nth } => self.at_disk_op(node, nth, observer),
             Step::Idle => self.stuck("nothing is left to happen".into()),
             Step::External { token } => self.on_token(token, observer),
             Step::Reply { client, handle, from, reply } => {
-                if (client, handle) == (ClientId(0), RequestHandle(0)) {
-                    S::order_answered(self, from, &reply);
+                if (client, handle) == OPERATOR {
+                    self.tell(Notice::Answered(from, &reply), observer);
                 }
                 self.with_client(client.0 as usize, observer, |client, context| client.on_reply(handle.0, from, reply, context));
             }
         }
-        S::stepped(self);
+        if self.are_hooks_due() {
+            self.tell(Notice::Acted, observer);
+        }
         self.fire_triggers(observer);
         let of_arena = |arena: &mut A| arena.violation().map(|violation| found_by("driver", violation));
         if let Some(violation) = self.sight_mut().violation.take().or_else(|| of_arena(&mut self.arena)) {
@@ -345,15 +327,20 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             self.watch_excluded();
         }
         if self.ended.is_some() {
-            self.settle_lurking(|_| true);
-            S::ended(self);
+            self.tried.settle(None, &self.judge.sight().disks);
+            self.tell(Notice::Ended, observer);
         }
         observer.stepped(self.arena.now(), self.arena.events(), &self.arena);
     }
 
+    #[inline]
+    fn are_hooks_due(&self) -> bool {
+        self.hooks.is_due(&self.judge, self.arena.now(), self.arena.events())
+    }
+
     /// Ends the run with a violation that a check has found, unless it is over.
-    pub(crate) fn fail(&mut self, check: &str, violation: Box<Violation>) {
-        self.ended.get_or_insert_with(|| Ending::Violated(found_by(check, violation)));
+    fn fail(&mut self, check: &str, violation: Box<Violation>) {
+        self.ended.get_or_insert_with(|| Ending::found_by(check, violation));
     }
 
     fn stuck(&mut self, why: String) {
@@ -388,7 +375,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             }
             Some(AlarmToken::Late(i)) => self.send_late(i, observer),
             Some(AlarmToken::Supervisor(node)) => self.start_if_down(node, observer),
-            Some(AlarmToken::OfSystem { kind, number }) => S::alarm(self, kind, number, observer),
+            Some(AlarmToken::OfSystem { kind, number }) => self.tell(Notice::Alarm(kind, number), observer),
             // The phase may have ended early, see `Run::end_safety_phase`.
             Some(AlarmToken::SafetyEnds) if self.phase == Phase::Safety => self.heal(observer),
             Some(AlarmToken::WorkEnds) => self.end_work(observer),
@@ -397,7 +384,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         }
     }
 
-    pub(crate) fn wake(&mut self, at_ns: u64, token: AlarmToken, observer: &mut Watcher<'_, S>) {
+    fn wake(&mut self, at_ns: u64, token: AlarmToken, observer: &mut Watcher<'_, S>) {
         self.arena.wake_at(at_ns, token.pack(), &mut Both::of(&mut self.judge, observer));
     }
 }
@@ -410,44 +397,31 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         observer: &mut Watcher<'_, S>,
         call: impl FnOnce(&mut Client<S>, &mut ClientContext<'_, S>),
     ) {
-        let Some(client) = self.clients.get_mut(position) else {
-            return;
-        };
-        let mut actions = std::mem::take(&mut self.actions);
-        let mut context = ClientContext {
-            now_ns: self.arena.now(),
-            open: self.phase != Phase::Draining,
-            may_give_up: self.phase == Phase::Safety,
-            nodes: &self.asked,
-            subject: &self.system,
-            history: &mut self.history,
-            sources: self.sources.as_mut(),
-            live: self.live.as_mut(),
-            totals: &mut self.totals,
-            wishes: &mut actions,
-        };
+        let (clients, mut context) = self.clients.lend(&self.system, self.arena.now(), self.phase, &mut self.actions);
+        let Some(client) = clients.get_mut(position) else { return };
         call(client, &mut context);
+        let mut actions = std::mem::take(&mut self.actions);
         let id = ClientId(u32::try_from(position).unwrap_or(u32::MAX));
         for action in actions.drain(..) {
             self.grant(id, action, observer);
         }
         self.actions = actions;
-        if self.totals.in_flight == 0 {
+        if self.clients.totals().in_flight == 0 {
             self.judge_so_far();
         }
     }
 
     /// Judges the history so far. It is called when no operation is in flight.
     fn judge_so_far(&mut self) {
-        let Some(live) = self.live.as_mut().filter(|live| live.has_news()) else { return };
+        let Some(live) = self.clients.live.as_mut().filter(|live| live.has_news()) else { return };
         if live.verdict() == Some(false) {
-            match S::judge_history(self) {
+            match self.judge_history() {
                 Some((violation, wrong_at_ns)) => {
                     self.wrong_at_ns = wrong_at_ns;
-                    self.ended = Some(Ending::Violated(found_by(finish::HISTORY, violation)));
+                    self.ended = Some(Ending::found_by(finish::HISTORY, violation));
                 }
                 // The search over the whole history treats events of one instant as concurrent, and its verdict counts.
-                None => self.live = None,
+                None => self.clients.live = None,
             }
         }
     }
@@ -467,9 +441,9 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             }
             ClientAction::Remind { at_ns } => self.wake(at_ns, AlarmToken::Reminder(client.0), observer),
             ClientAction::Accuse { found } => self.fail("answers", Violation::new(Property::Linearizability, found)),
-            ClientAction::LostSession { .. } => S::wished(self, &action),
+            ClientAction::LostSession { .. } => self.tell(Notice::ClientActs(&action), observer),
             ClientAction::SendLate { at_ns, to, ref request } => {
-                S::wished(self, &action);
+                self.tell(Notice::ClientActs(&action), observer);
                 let i = u32::try_from(self.late.len()).unwrap_or(u32::MAX);
                 self.late.push((client, to, request.clone()));
                 self.wake(at_ns, AlarmToken::Late(i), observer);
@@ -480,7 +454,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Sends a late duplicate of a finished request. No client waits for handle 0.
     fn send_late(&mut self, i: u32, observer: &mut Watcher<'_, S>) {
         // Each duplicate is an entry of the log, and replicas can only become equal when no more entries come.
-        if self.arena.now() >= self.quiet_at_ns || self.phase != Phase::Safety && self.quiet_healing.is_some() {
+        if self.arena.now() >= self.healing.quiet_at_ns || self.phase != Phase::Safety && self.healing.quiet.is_some() {
             return;
         }
         if let Some((client, to, request)) = self.late.get(i as usize).cloned() {

@@ -2,7 +2,7 @@
 //!
 //! A run owns the arena, the faults, the clients and the phases. A [`System`] supplies its processes, the protocol of its clients
 //! ([`Caller`]), an observer with its checks ([`Judging`], [`Check`]), and the words for its events ([`Described`]). A run calls
-//! the system's hooks at fixed points. Each hook that may be left out does nothing by default.
+//! the system's [`Hooks`] at fixed points. They see a [`Context`](crate::run::context::Context), and never the run or its arena.
 //!
 //! The traits are public only because public functions name them. No other crate can implement them, so they may change.
 //! Not here: the systems themselves ([`crate::systems`]), and the trait object that campaigns use ([`crate::campaign::system`]).
@@ -10,30 +10,29 @@
 mod caller;
 mod check;
 mod described;
+mod hooks;
+mod survey;
 
 use std::sync::Arc;
 
 use squall_checkers::model::Model;
-use squall_checkers::recoverability::GaveUp;
-use squall_checkers::violation::{Verdict, Violation};
-use squall_raft::membership::Configuration;
+use squall_checkers::violation::Violation;
 use squall_raft::process::Process;
 use squall_raft::types::NodeId;
 
 pub use self::caller::{Asked, Begin, Caller, Next, Turn};
 pub(crate) use self::check::{At, Check, check_of, checks, found_by};
 pub use self::described::{Described, Gist, Meaning, Question, Reported, View, Waits};
-use crate::arena::{Arena, ArenaKind};
-use crate::campaign::crashpoints::Facts;
-use crate::campaign::single::How;
-use crate::disk::DiskFault;
+pub use self::hooks::{Hooks, Notice, Proposal, Standing};
+pub use self::survey::{Facts, Survey};
+use crate::arena::{Arena, ArenaKind, DriverLimits, Watch};
 use crate::plan::Plan;
-use crate::run::Run;
-use crate::run::clients::ClientAction;
-use crate::run::faults::actions::Action;
+use crate::run::clients::all::Clients;
+use crate::run::options::How;
 use crate::run::settings::SettingsError;
 use crate::run::sight::Sight;
-use crate::world::{Observer, World, WorldEvent};
+use crate::scenario::Capability;
+use crate::world::{Observer, Settings, World};
 
 /// A request of a system's clients.
 pub type RequestOf<S> = <<S as System>::Process as Process>::Request;
@@ -46,9 +45,6 @@ pub type Watcher<'a, S> = dyn Observer<<S as System>::Process> + 'a;
 
 /// A violation in the clients' history, with the time of the wrong answer if there is one.
 pub type WrongAnswer = (Box<Violation>, Option<u64>);
-
-/// Adds the events of a run to the facts of a walk over crash points.
-pub type Survey<P> = Box<dyn FnMut(&WorldEvent<'_, P>, &mut Facts)>;
 
 /// An operation in a model's words, behind its key.
 pub(crate) fn words_of<M: Model>(model: &M, input: &M::Input, output: Option<&M::Output>) -> String {
@@ -75,12 +71,36 @@ pub trait InArena<S: System> {
     fn work<A: Arena<S::Process>>(self) -> Result<Self::Output, SettingsError>;
 }
 
-/// The result of a look at a healed cluster.
-pub struct Standing {
-    /// The demands that it does not meet now.
-    pub verdict: Verdict,
-    /// True if its time is up.
-    pub is_overdue: bool,
+/// The abilities of an arena, as a value.
+#[derive(Clone, Copy, Debug)]
+pub struct Abilities {
+    /// True if it runs our engine's driver, with its client of the whole cluster.
+    pub has_driver: bool,
+    /// The capabilities that it lacks.
+    pub cannot: &'static [Capability],
+}
+
+impl Abilities {
+    pub(crate) const fn of<P: Process, A: Arena<P>>() -> Self {
+        Self { has_driver: A::HAS_CLUSTER_CLIENT, cannot: A::CANNOT }
+    }
+}
+
+/// The parts of a run that its system supplies.
+pub struct Setup<S: System> {
+    /// The plan, without the conditions that the system cannot meet.
+    pub(crate) plan: Arc<Plan>,
+    pub(crate) hooks: S::Hooks,
+    pub(crate) judge: fn(&S::Hooks, &Plan, Watch) -> S::Judge,
+    pub(crate) nodes: Vec<(NodeId, <S::Process as Process>::Config)>,
+    pub(crate) settings: Settings,
+    pub(crate) driver: Option<DriverLimits>,
+    /// The ids of the clients that use the arena's client of the whole cluster.
+    pub(crate) cluster_clients: Vec<u64>,
+    /// The faults that the system cannot meet.
+    pub(crate) cannot: Vec<Capability>,
+    /// The settings of the plan that have no effect.
+    pub(crate) ignored: Vec<&'static str>,
 }
 
 /// A system under test. Every [`Subject`](crate::Subject) is one.
@@ -94,19 +114,14 @@ pub trait System: Clone + Send + 'static {
     type Caller: Caller<Self>;
     /// The run's observer.
     type Judge: Judging<Self::Process>;
-    /// The records that the hooks keep during a run.
-    type State: Clone;
+    /// Its own part of a run.
+    type Hooks: Hooks<Self>;
 
-    /// Boots a run.
+    /// Prepares a run.
     ///
     /// # Errors
     /// If the system rejects the plan's settings.
-    fn boot<A: Arena<Self::Process>>(
-        &self,
-        plan: Arc<Plan>,
-        how: How,
-        observer: &mut Watcher<'_, Self>,
-    ) -> Result<Run<Self, A>, SettingsError>;
+    fn set_up(&self, plan: Arc<Plan>, how: How, arena: Abilities) -> Result<Setup<Self>, SettingsError>;
 
     /// Does some work in the arena of this name.
     ///
@@ -122,101 +137,16 @@ pub trait System: Clone + Send + 'static {
     /// An operation in words, with its answer if there is one.
     fn operation_words(&self, input: &<Self::Spec as Model>::Input, output: Option<&<Self::Spec as Model>::Output>) -> String;
 
-    /// Judges the clients' history so far.
-    fn judge_history<A: Arena<Self::Process>>(run: &Run<Self, A>) -> Option<WrongAnswer> {
-        run.search_history()
+    /// Judges the clients' history so far, if there is no model to search with.
+    fn judge_history(&self, judge: &Self::Judge, clients: &Clients<Self>) -> Option<WrongAnswer> {
+        None
     }
 
     /// The clients' history as text. `None` if there is no format for it.
-    fn history_text<A: Arena<Self::Process>>(run: &Run<Self, A>) -> Option<String>;
+    fn history_text(&self, judge: &Self::Judge, clients: &Clients<Self>) -> Option<String>;
 
     /// Collects facts for a walk over crash points.
     fn survey(plan: &Plan) -> Survey<Self::Process> {
         Box::new(|_, _| {})
-    }
-
-    /// Called when all nodes and faults have been started, before the clients.
-    fn began<A: Arena<Self::Process>>(run: &mut Run<Self, A>, observer: &mut Watcher<'_, Self>) {}
-
-    /// Called after each step of the arena, before the run acts. The judge has seen everything that the nodes did.
-    fn audit<A: Arena<Self::Process>>(run: &mut Run<Self, A>) {}
-
-    /// Called after the run has acted on a step, before faults are triggered.
-    fn stepped<A: Arena<Self::Process>>(run: &mut Run<Self, A>) {}
-
-    /// Called after the last step.
-    fn ended<A: Arena<Self::Process>>(run: &mut Run<Self, A>) {}
-
-    /// Takes an answer to the operators, which are client 0 with handle 0.
-    fn order_answered<A: Arena<Self::Process>>(run: &mut Run<Self, A>, from: NodeId, reply: &ReplyOf<Self>) {}
-
-    /// Sees a client's wish that is no request and no alarm, before the run carries it out.
-    fn wished<A: Arena<Self::Process>>(run: &mut Run<Self, A>, wish: &ClientAction<RequestOf<Self>>) {}
-
-    /// Handles an alarm that the system has set.
-    fn alarm<A: Arena<Self::Process>>(run: &mut Run<Self, A>, kind: u8, number: u32, observer: &mut Watcher<'_, Self>) {}
-
-    /// Sees a fault that begins at some nodes, by its place in the plan.
-    fn fault_began<A: Arena<Self::Process>>(run: &mut Run<Self, A>, fault: usize, nodes: &[u64]) {}
-
-    /// Sees each action before the run. Orders, slips, renewals and rot in a chosen place are carried out only here.
-    fn act<A: Arena<Self::Process>>(run: &mut Run<Self, A>, action: &Action, observer: &mut Watcher<'_, Self>) {}
-
-    /// Returns whether a disk fault may happen that the atlas allows.
-    fn admits<A: Arena<Self::Process>>(run: &mut Run<Self, A>, node: NodeId, fault: &DiskFault) -> bool {
-        true
-    }
-
-    /// Returns whether a node may start now. The system may change its disk first.
-    fn lets_start<A: Arena<Self::Process>>(run: &mut Run<Self, A>, node: NodeId, observer: &mut Watcher<'_, Self>) -> bool {
-        true
-    }
-
-    /// Called right before each start of a node.
-    fn starts<A: Arena<Self::Process>>(run: &mut Run<Self, A>, node: NodeId, observer: &mut Watcher<'_, Self>) {}
-
-    /// Called when a node has read its disk.
-    fn came_up<A: Arena<Self::Process>>(run: &mut Run<Self, A>, node: NodeId, observer: &mut Watcher<'_, Self>) {}
-
-    /// Returns whether a node that has halted is right to stay down, whatever its disk did.
-    fn retires<A: Arena<Self::Process>>(run: &mut Run<Self, A>, halt: &GaveUp) -> bool {
-        false
-    }
-
-    /// All sets of voters by which any node counts quorums.
-    fn voters<A: Arena<Self::Process>>(run: &Run<Self, A>) -> Vec<Configuration>;
-
-    /// Returns whether a node lacks data that it has promised, though its media are intact.
-    fn has_lost_data<A: Arena<Self::Process>>(run: &Run<Self, A>, node: NodeId) -> bool {
-        false
-    }
-
-    /// Returns whether nothing can be demanded of a node, though no fault holds it back.
-    fn is_excused<A: Arena<Self::Process>>(run: &Run<Self, A>, node: NodeId) -> bool {
-        false
-    }
-
-    /// Called when the faults have ended, before the healthy quorum is picked.
-    fn heals<A: Arena<Self::Process>>(run: &mut Run<Self, A>) {}
-
-    /// Returns whether a healthy quorum has all the data that it needs.
-    fn has_enough<A: Arena<Self::Process>>(run: &Run<Self, A>, quorum: &[NodeId]) -> bool {
-        true
-    }
-
-    /// A number that grows with each write that the cluster accepts for good, such as its commit index.
-    fn progress<A: Arena<Self::Process>>(run: &Run<Self, A>) -> u64;
-
-    /// Returns whether the clients of a healed cluster may stop beginning operations.
-    fn lets_clients_stop<A: Arena<Self::Process>>(run: &Run<Self, A>) -> bool {
-        true
-    }
-
-    /// Looks at a healed cluster.
-    fn standing<A: Arena<Self::Process>>(run: &mut Run<Self, A>, observer: &mut Watcher<'_, Self>) -> Standing;
-
-    /// Called at each look that finds all demands met, once the clients have stopped. Returns whether the run is over.
-    fn settled<A: Arena<Self::Process>>(run: &mut Run<Self, A>, is_overdue: bool, observer: &mut Watcher<'_, Self>) -> bool {
-        true
     }
 }

@@ -4,6 +4,7 @@
 //! set. It has a lane for each operation that it may have under way at the same time; most clients have one. Not here:
 //! the arena that carries requests, and the judgement. Read next: `lane.rs`, one operation, then [`crate::run::Run`].
 
+pub(crate) mod all;
 pub(crate) mod kv;
 mod lane;
 pub mod live;
@@ -187,10 +188,6 @@ impl<S: System> Client<S> {
     /// The part of the client that its system defines.
     pub(crate) const fn caller(&self) -> &S::Caller {
         &self.shared.caller
-    }
-
-    pub(crate) const fn caller_mut(&mut self) -> &mut S::Caller {
-        &mut self.shared.caller
     }
 
     /// Returns whether the client has begun all its operations, or was told to stop.

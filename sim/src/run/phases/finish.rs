@@ -4,16 +4,15 @@
 
 use std::collections::BTreeMap;
 
-use squall_checkers::history::History;
+use squall_checkers::history::{History, Operation};
 use squall_checkers::linearizability::{self, Limits, Verdict as Linearizability};
 use squall_checkers::model::Model;
 use squall_checkers::violation::{Need, Property, Violation};
 
 use crate::arena::{Arena, Traffic};
-use crate::run::clients::ClientContext;
 use crate::run::{Ending, Run};
 use crate::scenario::Mark;
-use crate::system::{Judging, System, WrongAnswer, found_by};
+use crate::system::{Hooks, Judging, System, WrongAnswer, found_by};
 
 /// The name of the check of the clients' history.
 pub(crate) const HISTORY: &str = "history";
@@ -66,9 +65,9 @@ pub struct Outcome {
 
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Ends the clients, adds the last marks and judges the clients' history. Also returns the time of a wrong answer.
-    pub(crate) fn into_outcome(mut self) -> (Outcome, Option<u64>) {
+    pub(in crate::run) fn into_outcome(mut self) -> (Outcome, Option<u64>) {
         self.close();
-        let commits = S::progress(&self);
+        let commits = self.ask(Hooks::progress);
         let unavailable = matches!(self.ended, Some(Ending::Unavailable));
         let violation = match self.ended.take() {
             Some(Ending::Violated(violation)) => Some(violation),
@@ -86,10 +85,10 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             events: self.arena.events(),
             messages: self.arena.counters().messages,
             traffic: self.arena.traffic(),
-            operations: self.totals.completed,
-            reads: self.totals.reads,
-            unknown: self.totals.unknown,
-            max_in_flight: self.totals.in_flight_max,
+            operations: self.clients.totals().completed,
+            reads: self.clients.totals().reads,
+            unknown: self.clients.totals().unknown,
+            max_in_flight: self.clients.totals().in_flight_max,
             virtual_ns: self.arena.now(),
             leaders: self.sight().marks.leaders(),
             commits,
@@ -97,67 +96,55 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             suppressed: self.sight().disks.suppressed().clone(),
             inexpressible,
             marks: self.sight().marks.counts().clone(),
-            history: self.options.history.then(|| S::history_text(&self)).flatten(),
+            history: self.options.history.then(|| self.system.history_text(&self.judge, &self.clients)).flatten(),
         };
         (outcome, self.wrong_at_ns)
     }
 
     fn judge_at_end(&mut self) -> Option<Box<Violation>> {
         let is_judged = self.options.checks && A::PROVIDES.contains(&Need::ClientHistory);
-        let is_known = self.live.as_mut().is_some_and(|live| live.verdict() == Some(true));
-        let (violation, wrong_at_ns) = (is_judged && !is_known).then(|| S::judge_history(self))??;
+        let is_known = self.clients.live.as_mut().is_some_and(|live| live.verdict() == Some(true));
+        let (violation, wrong_at_ns) = (is_judged && !is_known).then(|| self.judge_history())??;
         self.wrong_at_ns = wrong_at_ns;
         Some(found_by(HISTORY, violation))
     }
 
-    /// Ends all operations that are in flight. Their outcomes are unknown.
-    pub(crate) fn close_clients(&mut self) {
-        let mut context = ClientContext {
-            now_ns: self.arena.now(),
-            open: false,
-            may_give_up: true,
-            nodes: &self.asked,
-            subject: &self.system,
-            history: &mut self.history,
-            sources: self.sources.as_mut(),
-            live: self.live.as_mut(),
-            totals: &mut self.totals,
-            wishes: &mut self.actions,
-        };
-        for client in &mut self.clients {
-            client.close(&mut context);
-        }
-    }
-
     fn close(&mut self) {
-        self.close_clients();
+        self.clients.close(&self.system, self.arena.now());
         let marks = &mut self.judge.sight_mut().marks;
         marks.finish();
         marks.hit_if(self.faults.has_flapped(), Mark::LinkFlapped);
-        marks.hit_if(self.totals.retried > 0, Mark::ClientRetried);
-        marks.hit_if(self.totals.unknown > 0, Mark::UnknownOutcome);
+        marks.hit_if(self.clients.totals().retried > 0, Mark::ClientRetried);
+        marks.hit_if(self.clients.totals().unknown > 0, Mark::UnknownOutcome);
     }
 
-    /// Searches the history so far for an order that the system's model allows.
-    pub(crate) fn search_history(&self) -> Option<WrongAnswer> {
-        let history = match History::new(self.history.iter().cloned().collect()) {
-            Ok(history) => history,
-            Err(error) => return Some((Violation::new(Property::GaveUp, format!("the history is no history: {error}")), None)),
-        };
-        let model = self.system.spec()?;
-        let configurations = affordable(self.options.search_max, in_flight_max(&model, &history));
-        let limits = Limits { configurations, ..Limits::default() };
-        match linearizability::check(&model, &history, limits) {
-            Linearizability::Ok(_) => None,
-            Linearizability::Illegal(illegal) => {
-                let explanation = linearizability::explain(&model, &history, &illegal, limits);
-                let violation = Violation::new(Property::Linearizability, explanation.text(&model, &history));
-                Some((violation, Some(explanation.died_at)))
-            }
-            Linearizability::Unknown { limit, .. } => {
-                let advice = "a history with fewer operations at once on each key, by fewer clients or more keys, can be judged";
-                Some((Violation::new(Property::GaveUp, format!("linearizability: {limit} and no verdict; {advice}")), None))
-            }
+    /// Judges the clients' history so far.
+    pub(in crate::run) fn judge_history(&self) -> Option<WrongAnswer> {
+        match self.system.spec() {
+            Some(model) => search(&model, self.clients.history().iter().cloned().collect(), self.options.search_max),
+            None => self.system.judge_history(&self.judge, &self.clients),
+        }
+    }
+}
+
+/// Searches a history for an order that a model allows.
+fn search<M: Model>(model: &M, operations: Vec<Operation<M::Input, M::Output>>, search_max: u64) -> Option<WrongAnswer> {
+    let history = match History::new(operations) {
+        Ok(history) => history,
+        Err(error) => return Some((Violation::new(Property::GaveUp, format!("the history is no history: {error}")), None)),
+    };
+    let configurations = affordable(search_max, in_flight_max(model, &history));
+    let limits = Limits { configurations, ..Limits::default() };
+    match linearizability::check(model, &history, limits) {
+        Linearizability::Ok(_) => None,
+        Linearizability::Illegal(illegal) => {
+            let explanation = linearizability::explain(model, &history, &illegal, limits);
+            let violation = Violation::new(Property::Linearizability, explanation.text(model, &history));
+            Some((violation, Some(explanation.died_at)))
+        }
+        Linearizability::Unknown { limit, .. } => {
+            let advice = "a history with fewer operations at once on each key, by fewer clients or more keys, can be judged";
+            Some((Violation::new(Property::GaveUp, format!("linearizability: {limit} and no verdict; {advice}")), None))
         }
     }
 }

@@ -5,6 +5,6 @@
 
 pub mod clique;
 pub mod finish;
-mod liveness;
-pub(super) mod safety;
+pub(super) mod liveness;
+mod safety;
 pub(super) mod supervisor;

@@ -8,29 +8,16 @@ use std::sync::Arc;
 use squall_raft::types::NodeId;
 
 use crate::arena::Arena;
-use crate::disk::{DiskFault, FaultOutcome};
 use crate::run::faults::actions::{Action, AlarmKind, Outputs};
-use crate::run::phases::clique::holds_quorum;
 use crate::run::settings;
 use crate::run::{AlarmToken, Both, Run};
 use crate::scenario::{Cut, Family, Mark, What};
-use crate::system::{Judging, System, Watcher};
-
-/// A disk fault in force. It takes effect only if it hits an operation.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Lurking {
-    node: u64,
-    /// Its place in the plan.
-    fault: u32,
-    what: DiskFault,
-    /// The operations of that node which such faults had hit before, and those that the atlas had spared.
-    before: (u64, u64),
-}
+use crate::system::{Judging, Notice, System, Watcher};
 
 /// Faults.
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Begins the faults that have waited for the events of a step.
-    pub(crate) fn fire_triggers(&mut self, observer: &mut Watcher<'_, S>) {
+    pub(in crate::run) fn fire_triggers(&mut self, observer: &mut Watcher<'_, S>) {
         if self.judge.sight().happened.is_empty() {
             return;
         }
@@ -42,21 +29,15 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     }
 
     /// Finds the nodes that the target `Spare` matches, if this alarm begins a fault.
-    pub(crate) fn find_spare_nodes(&mut self, alarm: AlarmKind) {
-        if !self.hits_spare || !matches!(alarm, AlarmKind::Begin(_)) {
-            return;
+    pub(in crate::run) fn find_spare_nodes(&mut self, alarm: AlarmKind) {
+        if self.hits_spare && matches!(alarm, AlarmKind::Begin(_)) {
+            self.sight_mut().cluster.spare = self.ask(|hooks, cx| cx.spare_nodes(hooks));
         }
-        let (configurations, well) = (S::voters(self), Vec::from_iter(self.arena.node_ids().filter(|node| self.is_well(*node))));
-        let is_spare = |node: &u64| {
-            let rest = Vec::from_iter(well.iter().copied().filter(|other| other.0 != *node));
-            configurations.iter().all(|voters| holds_quorum(voters, &rest)) && S::has_enough(self, &rest)
-        };
-        self.judge.sight_mut().cluster.spare = (1..=self.plan.nodes).filter(is_spare).collect();
     }
 
-    pub(crate) fn obey(&mut self, outputs: Outputs, observer: &mut Watcher<'_, S>) {
+    pub(in crate::run) fn obey(&mut self, outputs: Outputs, observer: &mut Watcher<'_, S>) {
         for (i, nodes) in outputs.began {
-            self.note_fault(i, &nodes);
+            self.note_fault(i, &nodes, observer);
         }
         for action in outputs.actions {
             self.act(&action, observer);
@@ -66,26 +47,26 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         }
     }
 
-    fn note_fault(&mut self, i: u32, nodes: &[u64]) {
+    fn note_fault(&mut self, i: u32, nodes: &[u64], observer: &mut Watcher<'_, S>) {
         let leader = self.judge.sight().cluster.leader();
         let plan = Arc::clone(&self.plan);
         let Some(fault) = plan.faults.get(i as usize) else {
             return;
         };
-        S::fault_began(self, i as usize, nodes);
+        self.tell(Notice::FaultBegins(&fault.what, nodes), observer);
         // A disk fault reports its own effect when it is injected, and an order when it is answered.
         if !matches!(fault.what.family(), Family::Storage | Family::Operator) {
-            self.tried.insert(i, true);
+            self.tried.note(i, true);
         }
         if let What::QuietHealing(quiet) = fault.what {
-            self.quiet_healing = self.quiet_healing.max(Some(quiet));
+            self.healing.quiet = self.healing.quiet.max(Some(quiet));
         } else if fault.what.family() != Family::Clock {
             self.judge.sight_mut().marks.fault_began();
         }
         let hits_leader = leader.is_some_and(|leader| nodes.contains(&leader));
         let marks = &mut self.judge.sight_mut().marks;
         let (What::Cut(cut) | What::Flap { cut, .. }) = &fault.what else { return };
-        marks.hit_if(hits_leader && self.totals.writes_in_flight > 0, Mark::LeaderCutWhileClientsWrote);
+        marks.hit_if(hits_leader && self.clients.totals().writes_in_flight > 0, Mark::LeaderCutWhileClientsWrote);
         let Some(leader) = leader else { return };
         let links = self.faults.cut_by(i);
         match cut {
@@ -102,42 +83,15 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         }
     }
 
-    /// Injects a fault into a disk, if the atlas allows it.
-    pub(crate) fn inflict(&mut self, node: u64, fault: u32, what: DiskFault, outside_atlas: bool, observer: &mut Watcher<'_, S>) {
-        let allowed = self.allows(node, &what, outside_atlas) && (outside_atlas || S::admits(self, NodeId(node), &what));
-        let both = &mut Both::of(&mut self.judge, observer);
-        let dealt = self.arena.inflict(NodeId(node), fault, what, allowed, both);
-        if allowed && matches!(what, DiskFault::Misdirect { writes: 1.., .. }) {
-            self.faults.lets_damage(fault, node);
-        }
-        match (dealt, self.judge.sight().disks.effects(node, &what)) {
-            (Some(FaultOutcome::Done), Some(before)) => self.lurking.push(Lurking { node, fault, what, before }),
-            (Some(FaultOutcome::Done | FaultOutcome::Rotted { flipped: 1.., .. }), _) => _ = self.tried.insert(fault, true),
-            (Some(FaultOutcome::Suppressed | FaultOutcome::Rotted { .. }), _) => _ = self.tried.entry(fault).or_default(),
-            (Some(FaultOutcome::Nothing) | None, _) => {}
-        }
-    }
-
-    /// Decides which of these disk faults have hit an operation.
-    pub(crate) fn settle_lurking(&mut self, is_meant: impl Fn(&Lurking) -> bool) {
-        for Lurking { node, fault, what, before } in self.lurking.extract_if(.., |lurking| is_meant(lurking)) {
-            match self.judge.sight().disks.effects(node, &what) {
-                Some((hit, _)) if hit > before.0 => _ = self.tried.insert(fault, true),
-                Some((_, spared)) if spared > before.1 => _ = self.tried.entry(fault).or_default(),
-                _ => {}
-            }
-        }
-    }
-
     fn act(&mut self, action: &Action, observer: &mut Watcher<'_, S>) {
-        S::act(self, action, observer);
+        self.tell(Notice::FaultActs(action), observer);
         let both = &mut Both::of(&mut self.judge, observer);
         let arena = &mut self.arena;
         match *action {
             Action::Reset { one, other } => {
                 let took_effect = arena.reset(NodeId(one), NodeId(other), both);
                 let hits_leader = self.judge.sight().cluster.leader().is_some_and(|leader| [one, other].contains(&leader));
-                let wrote = self.totals.writes_in_flight > 0;
+                let wrote = self.clients.totals().writes_in_flight > 0;
                 self.judge.sight_mut().marks.hit_if(took_effect && hits_leader && wrote, Mark::ConnectionResetWhileClientsWrote);
             }
             Action::Kill(node) => {
@@ -152,10 +106,13 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
                 arena.power_loss(NodeId(node), both);
             }
             Action::Start(node) => self.start_node(node, observer),
-            Action::Inflict { node, fault, what, outside_atlas } => self.inflict(node, fault, what, outside_atlas, observer),
+            Action::Inflict { node, fault, what, outside_atlas } => {
+                let (hooks, mut cx) = self.lend(observer);
+                cx.inflict(hooks, NodeId(node), fault, what, outside_atlas);
+            }
             Action::Relieve { node, fault } => {
                 arena.relieve(NodeId(node), fault, both);
-                self.settle_lurking(|lurking| (lurking.node, lurking.fault) == (node, fault));
+                self.tried.settle(Some((node, fault)), &self.judge.sight().disks);
             }
             Action::DecideCrash { node, executed } => {
                 arena.decide_crash(NodeId(node), executed);
@@ -195,10 +152,10 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 /// Totals of the faults.
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// The number of faults that took effect so far, by kind. Orders count unless they were refused or reached nobody.
-    pub(crate) fn faults_that_took_effect(&self) -> BTreeMap<String, u64> {
+    pub(in crate::run) fn faults_that_took_effect(&self) -> BTreeMap<String, u64> {
         let mut counts = self.faults.took_effect().clone();
         for (fault, i) in self.plan.faults.iter().zip(0..).filter(|(fault, _)| fault.what.family() == Family::Operator) {
-            *counts.entry(fault.what.kind()).or_default() += u64::from(self.tried.get(&i) == Some(&true));
+            *counts.entry(fault.what.kind()).or_default() += u64::from(self.tried().get(&i) == Some(&true));
         }
         counts.into_iter().filter(|(_, count)| *count > 0).map(|(kind, count)| (kind.to_owned(), count)).collect()
     }

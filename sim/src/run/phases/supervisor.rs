@@ -1,4 +1,4 @@
-//! The supervisor: restarts nodes that halted, as service managers do, and knows which disks are intact.
+//! The supervisor: restarts nodes that halted, as service managers do.
 //!
 //! A node that halts after a disk fault does the right thing. The supervisor restarts it after a drawn delay, which doubles each
 //! time until the node stays up. A node that a fault holds down is left to that fault. At the end of the safety phase every
@@ -12,14 +12,12 @@ use squall_checkers::recoverability::GaveUp;
 use squall_raft::types::NodeId;
 
 use crate::arena::Arena;
-use crate::disk::DiskFault;
 use crate::entropy::v1::{between, mix};
 use crate::entropy::{Entropy, Owner};
 use crate::run::faults::actions::Outputs;
-use crate::run::faults::atlas;
-use crate::run::{AlarmToken, Both, Run};
+use crate::run::{AlarmToken, Run};
 use crate::scenario::Mark;
-use crate::system::{Judging, System, Watcher};
+use crate::system::{Judging, Notice, Proposal, System, Watcher};
 
 /// How long a node stays down after its first halt.
 const DELAY_NS: (u64, u64) = (50_000_000, 400_000_000);
@@ -66,20 +64,20 @@ impl Supervisor {
 
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Handles the nodes that have halted or come up in the last step.
-    pub(crate) fn supervise(&mut self, observer: &mut Watcher<'_, S>) {
+    pub(in crate::run) fn supervise(&mut self, observer: &mut Watcher<'_, S>) {
         for gave_up in std::mem::take(&mut self.sight_mut().halted) {
             self.halted(&gave_up, observer);
         }
         for node in std::mem::take(&mut self.sight_mut().recovered) {
             let again = self.supervisor.came_up(node);
             self.sight_mut().marks.hit_if(again, Mark::HaltedNodeCameBack);
-            S::came_up(self, NodeId(node), observer);
+            self.tell(Notice::CameUp(NodeId(node)), observer);
         }
     }
 
     /// Judges a process that ended itself, and plans its restart.
     fn halted(&mut self, gave_up: &GaveUp, observer: &mut Watcher<'_, S>) {
-        if S::retires(self, gave_up) {
+        if !self.propose(Proposal::Restart(gave_up), observer) {
             return;
         }
         // If the arena does not show what disks have promised, only an anomaly in this boot is a valid reason.
@@ -91,38 +89,29 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     }
 
     /// Starts a node, unless a fault holds it down.
-    pub(crate) fn start_if_down(&mut self, node: u64, observer: &mut Watcher<'_, S>) {
+    pub(in crate::run) fn start_if_down(&mut self, node: u64, observer: &mut Watcher<'_, S>) {
         if !self.faults.holds_down(node) {
             self.start_node(node, observer);
         }
     }
 
     /// Starts a node, unless its system does so later.
-    pub(crate) fn start_node(&mut self, node: u64, observer: &mut Watcher<'_, S>) {
-        if !S::lets_start(self, NodeId(node), observer) {
-            return;
-        }
-        S::starts(self, NodeId(node), observer);
-        let is_up = self.judge.sight().cluster.get(node).is_some_and(|view| view.up);
-        let both = &mut Both::of(&mut self.judge, observer);
-        if !is_up && let Some(rate_ppm) = self.faults.starts(node) {
-            self.arena.set_clock_rate(NodeId(node), rate_ppm, both);
-        }
-        self.arena.start(NodeId(node), both);
-        self.arena.break_before_disk_op(NodeId(node), self.faults.next_disk_op(0));
+    pub(in crate::run) fn start_node(&mut self, node: u64, observer: &mut Watcher<'_, S>) {
+        let (hooks, mut cx) = self.lend(observer);
+        cx.start(hooks, NodeId(node));
     }
 
     /// Starts every halted node with intact media at once.
-    pub(crate) fn start_all_whole(&mut self, observer: &mut Watcher<'_, S>) {
+    pub(in crate::run) fn start_all_whole(&mut self, observer: &mut Watcher<'_, S>) {
         for node in self.supervisor.knows() {
-            if !self.is_damaged(NodeId(node)) {
+            if !self.ask(|hooks, cx| cx.is_damaged(hooks, NodeId(node))) {
                 self.start_if_down(node, observer);
             }
         }
     }
 
     /// Handles a disk operation that is about to complete and that a fault waits for.
-    pub(crate) fn at_disk_op(&mut self, node: NodeId, nth: u64, observer: &mut Watcher<'_, S>) {
+    pub(in crate::run) fn at_disk_op(&mut self, node: NodeId, nth: u64, observer: &mut Watcher<'_, S>) {
         let mut outputs = Outputs::default();
         self.faults.on_disk_op(self.arena.now(), node.0, nth, &self.judge.sight().cluster, &mut outputs);
         let struck = !outputs.began.is_empty();
@@ -131,24 +120,6 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         let has_lost_power = struck && self.judge.sight().disks.power_losses() > power;
         self.sight_mut().marks.hit_if(has_lost_power, Mark::PowerLostAtDiskOperation);
         self.arena.break_before_disk_op(node, self.faults.next_disk_op(nth));
-    }
-
-    /// True if the media of a node lack promised data, or were replaced and do not have the log yet.
-    pub(crate) fn is_damaged(&self, node: NodeId) -> bool {
-        S::has_lost_data(self, node) || self.arena.with_disk(node, |disk| !disk.is_intact()).unwrap_or(false)
-    }
-
-    /// True if progress can be demanded of a node: no fault in force holds it back, and its media are intact.
-    pub(crate) fn is_well(&self, node: NodeId) -> bool {
-        self.faults.is_well(node.0) && !self.is_damaged(node) && !S::is_excused(self, node)
-    }
-
-    /// True if a disk fault may happen.
-    pub(crate) fn allows(&self, node: u64, fault: &DiskFault, outside_atlas: bool) -> bool {
-        let is_damaged = |node: NodeId| self.is_damaged(node) || self.faults.may_damage(node.0);
-        outside_atlas
-            || atlas::class(fault) == atlas::Class::Transient
-            || atlas::survives(&S::voters(self), is_damaged, NodeId(node))
     }
 }
 

@@ -66,9 +66,9 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 
     /// Ends the clients, and returns the course so far.
     pub(crate) fn course(&mut self, with_words: bool) -> Course {
-        self.close_clients();
+        self.clients.close(&self.system, self.arena.now());
         let mut operations = Vec::new();
-        for operation in self.history.iter() {
+        for operation in self.clients.history().iter() {
             let words = |output| if with_words { self.system.operation_words(&operation.input, output) } else { String::new() };
             let outcome = match &operation.outcome {
                 Outcome::Ok(output) => Some(words(Some(output))),

@@ -18,16 +18,16 @@ use super::erased::{Claims, Code, Reply, Report, Running};
 use super::node::{Config, Host};
 use super::raft::judge::RaftJudge;
 use super::raft::{demands, orders};
-use crate::arena::Arena;
-use crate::campaign::single::How;
 use crate::harness::guard::Guard;
 use crate::plan::Plan;
+use crate::run::clients::all::Clients;
+use crate::run::context::Context;
 use crate::run::faults::actions::Action;
+use crate::run::options::How;
 use crate::run::settings::{self, SettingsError};
 use crate::run::sight::Sight;
-use crate::run::{Parts, Run};
 use crate::scenario::{Event, Mark, Nanos, What};
-use crate::system::{At, Judging, Standing, System, Watcher, words_of};
+use crate::system::{Abilities, At, Hooks, Judging, Notice, Proposal, Setup, Standing, System, words_of};
 use crate::world::{Observer, WorldEvent};
 
 /// The faults that no protocol meets. They need our engine's files, or damage that a journal cannot survive.
@@ -71,7 +71,7 @@ impl OwnProtocol {
 /// Passes a protocol's reports on.
 #[derive(Clone)]
 pub struct Judge {
-    sight: Sight,
+    pub(super) sight: Sight,
     pub(super) raft: RaftJudge,
     guard: Arc<Guard>,
 }
@@ -122,14 +122,9 @@ impl System for OwnProtocol {
     type Spec = Kv;
     type Caller = Client;
     type Judge = Judge;
-    type State = ();
+    type Hooks = Self;
 
-    fn boot<A: Arena<Host>>(
-        &self,
-        plan: Arc<Plan>,
-        how: How,
-        observer: &mut Watcher<'_, Self>,
-    ) -> Result<Run<Self, A>, SettingsError> {
+    fn set_up(&self, plan: Arc<Plan>, _: How, _: Abilities) -> Result<Setup<Self>, SettingsError> {
         let (mut plan, cannot) = (Arc::unwrap_or_clone(plan), self.cannot());
         let mut ignored = leave_out_conditions(&mut plan, &cannot);
         ignored.extend(
@@ -143,16 +138,22 @@ impl System for OwnProtocol {
         if !self.claims.deduplicates {
             settings.client_links.duplicate_ppm = 0;
         }
-        let parts = Parts { system: self.clone(), state: (), nodes, settings, cannot };
-        let judge = |plan: &Plan, watch| Judge {
+        let judge = |protocol: &Self, plan: &Plan, watch| Judge {
             sight: Sight::new(plan, watch),
             raft: RaftJudge::new(plan.nodes),
-            guard: Arc::clone(&self.guard),
+            guard: Arc::clone(&protocol.guard),
         };
-        let (mut run, outputs) = Run::assemble(plan, how.options, parts, judge);
-        run.faults.ignores(ignored);
-        run.begin(outputs, observer);
-        Ok(run)
+        Ok(Setup {
+            plan,
+            hooks: self.clone(),
+            judge,
+            nodes,
+            settings,
+            driver: None,
+            cluster_clients: Vec::new(),
+            cannot,
+            ignored,
+        })
     }
 
     fn spec(&self) -> Option<Kv> {
@@ -163,93 +164,100 @@ impl System for OwnProtocol {
         words_of(&Kv, input, output)
     }
 
-    fn history_text<A: Arena<Host>>(run: &Run<Self, A>) -> Option<String> {
-        let history = History::new(run.history.iter().cloned().collect()).ok()?;
-        Some(jsonl::write(&Kv, "kv", &history, &vec![None; run.history.len()]))
+    fn history_text(&self, _: &Judge, clients: &Clients<Self>) -> Option<String> {
+        let history = History::new(clients.history().iter().cloned().collect()).ok()?;
+        Some(jsonl::write(&Kv, "kv", &history, &vec![None; clients.history().len()]))
     }
+}
 
-    fn audit<A: Arena<Host>>(run: &mut Run<Self, A>) {
-        let found =
-            judge_nodes(run, 1, Vec::with_capacity(8)).err().map(|found| Violation::new(Property::StateMachineSafety, found));
-        run.sight_mut().found_by("invariant", found);
-    }
-
-    fn act<A: Arena<Host>>(run: &mut Run<Self, A>, action: &Action, observer: &mut Watcher<'_, Self>) {
-        if let Action::Order { fault, to, order } = action {
-            orders::give(run, (*fault, *to, order), observer);
+impl Hooks<Self> for OwnProtocol {
+    fn notice(&mut self, cx: &mut Context<'_, Self>, notice: Notice<'_, Self>) {
+        match notice {
+            Notice::Stepped => {
+                let found = judge_nodes(self, cx, 1, Vec::with_capacity(8)).err();
+                cx.judge.sight.found_by("invariant", found.map(|found| Violation::new(Property::StateMachineSafety, found)));
+            }
+            Notice::FaultActs(Action::Order { fault, to, order }) => orders::give(self, cx, (*fault, *to, order)),
+            Notice::Answered(_, &Reply::Order { fault, has_begun }) => {
+                cx.tried(fault, has_begun);
+                cx.judge.sight.marks.hit_if(!has_begun, Mark::OrderRefused);
+            }
+            _ => {}
         }
     }
 
-    fn order_answered<A: Arena<Host>>(run: &mut Run<Self, A>, _: NodeId, reply: &Reply) {
-        if let Reply::Order { fault, has_begun } = *reply {
-            *run.tried.entry(fault).or_default() |= has_begun;
-            run.sight_mut().marks.hit_if(!has_begun, Mark::OrderRefused);
+    fn agrees(&mut self, cx: &mut Context<'_, Self>, proposal: Proposal<'_>) -> bool {
+        match proposal {
+            Proposal::StopClients => unserved(cx).is_none() || cx.clients.iter().all(crate::run::clients::Client::is_finished),
+            _ => true,
         }
     }
 
-    fn voters<A: Arena<Host>>(run: &Run<Self, A>) -> Vec<Configuration> {
-        (1..=run.plan.nodes).map(|node| run.judge.raft.node(node).members.configuration()).collect()
+    fn voters(&self, cx: &Context<'_, Self>) -> Vec<Configuration> {
+        (1..=cx.plan.nodes).map(|node| cx.judge.raft.node(node).members.configuration()).collect()
     }
 
-    fn progress<A: Arena<Host>>(run: &Run<Self, A>) -> u64 {
-        if run.system.claims.is_raft { run.judge.raft.commit } else { run.totals.completed - run.totals.reads }
+    fn progress(&self, cx: &Context<'_, Self>) -> u64 {
+        if self.claims.is_raft { cx.judge.raft.commit } else { cx.clients.totals().completed - cx.clients.totals().reads }
     }
 
-    fn lets_clients_stop<A: Arena<Host>>(run: &Run<Self, A>) -> bool {
-        unserved(run).is_none() || run.clients.iter().all(crate::run::clients::Client::is_finished)
-    }
-
-    fn standing<A: Arena<Host>>(run: &mut Run<Self, A>, observer: &mut Watcher<'_, Self>) -> Standing {
-        let is_raft = run.system.claims.is_raft;
+    fn standing(&mut self, cx: &mut Context<'_, Self>) -> Standing {
+        let is_raft = self.claims.is_raft;
         if is_raft {
-            demands::direct_clients(run);
+            demands::direct_clients(cx);
         }
-        if is_raft && run.arena.now() >= run.quiet_at_ns {
-            run.end_without_core();
+        if is_raft && cx.now_ns() >= cx.healing().quiet_at_ns {
+            // A change of the members may have left the quorum to nodes that stay down.
+            cx.core_or_end(self);
             // An engine that waits for its disk may lose its leader at each slow operation.
-            run.end_slow_operations(observer);
-            demands::retire_former_members(run, observer);
+            cx.end_slow_operations();
+            demands::retire_former_members(cx);
         }
-        let bound_ns = run.plan.settle_election_timeouts.saturating_mul(run.plan.engine.election_timeout.high.0);
-        let open = || run.clients.iter().find_map(|client| Some((client.id(), client.unanswered()?.0 + 1)));
-        let missing = is_raft.then(|| demands::missing(run)).flatten();
-        let missing = missing.or_else(|| unserved(run).map(|kind| format!("no {kind} that began after the healing is answered")));
+        let bound_ns = cx.plan.settle_election_timeouts.saturating_mul(cx.plan.engine.election_timeout.high.0);
+        let open = || cx.clients.iter().find_map(|client| Some((client.id(), client.unanswered()?.0 + 1)));
+        let missing = is_raft.then(|| demands::missing(cx)).flatten();
+        let missing = missing.or_else(|| unserved(cx).map(|kind| format!("no {kind} that began after the healing is answered")));
         let missing =
             missing.or_else(|| open().map(|(client, number)| format!("operation {number} of client {client} has no outcome")));
         let violation =
             |what| Violation::new(Property::Liveness, format!("{} after the faults have ended, {what}", Nanos(bound_ns)));
         Standing {
             verdict: missing.map(violation).map_or(Ok(()), Err),
-            is_overdue: run.arena.now() - run.healed_at_ns >= bound_ns && !(is_raft && demands::is_catching_up(run, bound_ns)),
+            is_overdue: cx.now_ns() - cx.healing().at_ns >= bound_ns && !(is_raft && demands::is_catching_up(cx, bound_ns)),
         }
     }
 }
 
 /// Checks the protocol's invariant. An arena lends one node at a time, so this collects them from the number `next` on by recursion.
-fn judge_nodes<A: Arena<Host>>(run: &Run<OwnProtocol, A>, next: u64, mut before: Vec<(u64, &dyn Running)>) -> Result<(), String> {
-    if next > run.plan.nodes {
-        return run.system.guard.call("in `invariant`", || run.system.code.invariant(&before));
+fn judge_nodes(
+    protocol: &OwnProtocol,
+    cx: &Context<'_, OwnProtocol>,
+    next: u64,
+    mut before: Vec<(u64, &dyn Running)>,
+) -> Result<(), String> {
+    if next > cx.plan.nodes {
+        return protocol.guard.call("in `invariant`", || protocol.code.invariant(&before));
     }
     let with_it = |host: &Host| {
         let (node, mut all) = (host.node()?, std::mem::take(&mut before));
         all.push((host.id(), node));
-        Some(judge_nodes(run, next + 1, all))
+        Some(judge_nodes(protocol, cx, next + 1, all))
     };
-    run.arena.with_process(NodeId(next), with_it).flatten().unwrap_or_else(|| judge_nodes(run, next + 1, before))
+    cx.with_process(NodeId(next), with_it).flatten().unwrap_or_else(|| judge_nodes(protocol, cx, next + 1, before))
 }
 
 /// The kind of operation, if any, that clients have tried since the healing without a single answer.
-fn unserved<A: Arena<Host>>(run: &Run<OwnProtocol, A>) -> Option<&'static str> {
-    let is_late = |at_ns: Option<u64>| at_ns > Some(run.healed_at_ns);
+fn unserved(cx: &Context<'_, OwnProtocol>) -> Option<&'static str> {
+    let is_late = |at_ns: Option<u64>| at_ns > Some(cx.healing().at_ns);
     let is_served = |is_read| {
-        run.clients
+        cx.clients
             .iter()
             .map(|client| client.caller())
             .any(|client| is_late(if is_read { client.read_ns } else { client.wrote_ns }))
     };
     // A refusal is no answer, or a protocol that refuses everything would pass.
     let was_tried = |is_read| {
-        let mut failed = run.history.iter().filter(|operation| !matches!(operation.outcome, Outcome::Ok(_)));
+        let mut failed = cx.clients.history().iter().filter(|operation| !matches!(operation.outcome, Outcome::Ok(_)));
         failed.any(|operation| is_late(Some(operation.invoked_at)) && matches!(operation.input, Input::Get { .. }) == is_read)
     };
     [(false, "write"), (true, "read")]

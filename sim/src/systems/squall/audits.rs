@@ -19,12 +19,14 @@ use squall_raft::store::snapshot::{SnapshotFault, file_name};
 use squall_raft::types::{LocalTime, LogId, LogIndex, NodeId};
 
 use super::checks::Fact;
-use super::drills::{forgeries, rehearsals};
+use super::drills::{drill_fails, forgeries, rehearsals};
+use super::hooks::EngineHooks;
+use super::judge::Judge;
+use super::operator::members::is_witness;
 use super::settings;
 use super::subject::Subject;
-use crate::arena::Arena;
 use crate::disk::{Disk, Stamp};
-use crate::run::Run;
+use crate::run::context::Context;
 use crate::scenario::Mark;
 
 /// The fewest events between two turns.
@@ -44,50 +46,52 @@ pub(super) struct Turn {
     pub due: u64,
 }
 
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+impl<S: Subject> EngineHooks<S> {
     /// Audits the nodes that are due.
     #[cold]
-    pub(super) fn audit_nodes(&mut self) {
+    pub(super) fn audit_nodes(&mut self, cx: &mut Context<'_, S>) {
         let mut nodes = Vec::new();
-        for (node, at_ns, observation) in std::mem::take(&mut self.judge.to_audit) {
+        for (node, at_ns, observation) in std::mem::take(&mut cx.judge.to_audit) {
             nodes.push(node);
-            self.state.steps.observed(node, &observation);
+            self.steps.observed(node, &observation);
             // In some arenas a step has many inputs, and the node has moved on.
-            if at_ns == self.arena.now() {
-                self.audit_moment(NodeId(node), observation);
+            if at_ns == cx.now_ns() {
+                self.audit_moment(cx, NodeId(node), observation);
             }
         }
-        if self.arena.events() >= self.state.audit_turn.due {
-            let node = self.take_audit_turn();
+        if cx.events() >= self.audit_turn.due {
+            let node = self.take_audit_turn(cx);
             nodes.push(node);
-            if self.state.audit_turn.number.is_multiple_of(TURNS_PER_DRILL) {
-                self.drill_forgeries(NodeId(node));
-                self.rehearse(NodeId(node));
+            if self.audit_turn.number.is_multiple_of(TURNS_PER_DRILL) {
+                self.drill_forgeries(cx, NodeId(node));
+                self.rehearse(cx, NodeId(node));
             }
         }
         nodes.dedup();
         for node in nodes.into_iter().map(NodeId) {
             let audit = |process: &Node<S::Machine>| {
                 process.audit()?;
-                process.core().map_or(Ok(()), |core| self.audit_matched(node, core).and_then(|()| self.audit_covered(node, core)))
+                process
+                    .core()
+                    .map_or(Ok(()), |core| audit_matched(cx.judge, node, core).and_then(|()| audit_covered(cx, node, core)))
             };
-            if let Some(Err(error)) = self.arena.with_process(node, audit) {
-                self.found_in(node, &error);
+            if let Some(Err(error)) = cx.with_process(node, audit) {
+                found_in(cx.judge, node, &error);
             }
-            if self.judge.nodes.has_regrouped {
-                self.audit_members(node);
+            if cx.judge.nodes.has_regrouped {
+                self.audit_members(cx, node);
             }
         }
     }
 
     /// Nodes with the same entry know the same members there. A node with wrong ones does harm only in a rare partition.
-    fn audit_members(&mut self, node: NodeId) {
+    fn audit_members(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
         let own = |process: &Node<S::Machine>| {
             // Before its first entry, a node has only the members of its settings, and an operator may have edited those.
             let core = knowing_members(process).filter(|core| core.log().last().index > LogIndex(0))?;
             Some((core.log().last(), core.membership().clone()))
         };
-        let Some((last, members)) = self.arena.with_process(node, own).flatten() else { return };
+        let Some((last, members)) = cx.with_process(node, own).flatten() else { return };
         let differs = |process: &Node<S::Machine>| {
             // A node knows no members before its snapshot, even if it has lost that snapshot.
             let is_known = |core: &&Core| core.log().holds(last) && core.snapshot().index <= last.index && !core.lacks_state();
@@ -96,212 +100,211 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         // Nor does it know them before the state from which it has started, though it may offer an older snapshot.
         // That state is not noted yet for a node that has come up in this step.
         let began_before = |other: &NodeId| {
-            !self.judge.sight.recovered.contains(&other.0)
-                && self.state.restored.get(other).is_none_or(|restored| *restored <= last.index)
+            !cx.judge.sight.recovered.contains(&other.0)
+                && self.restored.get(other).is_none_or(|restored| *restored <= last.index)
         };
-        let other =
-            self.arena.node_ids().filter(began_before).find(|other| self.arena.with_process(*other, differs) == Some(true));
+        let other = cx.node_ids().filter(began_before).find(|other| cx.with_process(*other, differs) == Some(true));
         if let Some(other) = other {
             let found = format!("node {node} and node {other} have the entry {last}, and know different members there");
-            self.audit_fails(Property::ElectionSafety, found);
+            audit_fails(cx.judge, Property::ElectionSafety, found);
         }
     }
 
     /// Counts a drill, and returns the time on the node's clock. `None` if the node is down, or the run has no drills.
-    fn begin_drill(&mut self, node: NodeId) -> Option<LocalTime> {
-        let is_wanted = self.system.has_drills() && !self.plan.never.contains(&Mark::Drilled);
-        self.arena.local_now(node).filter(|_| is_wanted).inspect(|_| self.judge.sight.marks.hit(Mark::Drilled))
+    fn begin_drill(&mut self, cx: &mut Context<'_, S>, node: NodeId) -> Option<LocalTime> {
+        let is_wanted = self.subject.has_drills() && !cx.plan.never.contains(&Mark::Drilled);
+        cx.local_now(node).filter(|_| is_wanted).inspect(|_| cx.judge.sight.marks.hit(Mark::Drilled))
     }
 
     /// Lets a copy of a node's core hear forged messages.
-    fn drill_forgeries(&mut self, node: NodeId) {
-        let Some(now) = self.begin_drill(node) else { return };
-        let drill = |process: &Node<S::Machine>| forgeries::judge(process.core()?, settings::cluster(&self.plan), now).err();
-        if let Some(error) = self.arena.with_process(node, drill).flatten() {
-            self.drill_fails("forged-messages", node, Violation::new(Property::ElectionSafety, format!("node {node}: {error}")));
+    fn drill_forgeries(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
+        let Some(now) = self.begin_drill(cx, node) else { return };
+        let drill = |process: &Node<S::Machine>| forgeries::judge(process.core()?, settings::cluster(cx.plan), now).err();
+        if let Some(error) = cx.with_process(node, drill).flatten() {
+            drill_fails(cx, "forged-messages", node, Violation::new(Property::ElectionSafety, format!("node {node}: {error}")));
         }
     }
 
     /// Lets copies of a node's core meet what could happen next.
-    fn rehearse(&mut self, node: NodeId) {
-        let Some(now) = self.begin_drill(node) else { return };
+    fn rehearse(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
+        let Some(now) = self.begin_drill(cx, node) else { return };
         let facts = rehearsals::Facts {
-            cluster: settings::cluster(&self.plan),
+            cluster: settings::cluster(cx.plan),
             now,
-            incarnation: self.judge.nodes.incarnation(node.0),
-            timeout_ns: self.plan.engine.election_timeout.high.0,
-            is_witness: self.is_witness(node) && !self.has_edited_members(node),
-            check_quorum: self.plan.engine.check_quorum,
-            heartbeat_ns: self.plan.engine.heartbeat.0,
-            disk_stall_ns: self.plan.engine.disk_stall.0,
-            uncommitted_bytes_max: self.plan.engine.limits.uncommitted_bytes_max,
+            incarnation: cx.judge.nodes.incarnation(node.0),
+            timeout_ns: cx.plan.engine.election_timeout.high.0,
+            is_witness: is_witness(cx.plan, node) && !self.has_edited_members(node),
+            check_quorum: cx.plan.engine.check_quorum,
+            heartbeat_ns: cx.plan.engine.heartbeat.0,
+            disk_stall_ns: cx.plan.engine.disk_stall.0,
+            uncommitted_bytes_max: cx.plan.engine.limits.uncommitted_bytes_max,
         };
         let drill = |process: &Node<S::Machine>| rehearsals::judge(process.core()?, facts).err();
-        if let Some(violation) = self.arena.with_process(node, drill).flatten() {
-            self.drill_fails("voting-and-leading", node, violation);
+        if let Some(violation) = cx.with_process(node, drill).flatten() {
+            drill_fails(cx, "voting-and-leading", node, violation);
         }
     }
 
     /// Judges what must hold at the instant of an event.
-    fn audit_moment(&mut self, node: NodeId, observation: Observation) {
+    fn audit_moment(&mut self, cx: &mut Context<'_, S>, node: NodeId, observation: Observation) {
         if let Observation::Recovered { .. } = observation {
-            let restored = self.arena.with_process(node, |process| Some(file_name(process.core()?.snapshot()))).flatten();
-            self.audit_synced(node, |file| matches!(Owner::of(file), Owner::Segment(_)) || restored.as_ref() == Some(file));
+            let restored = cx.with_process(node, |process| Some(file_name(process.core()?.snapshot()))).flatten();
+            audit_synced(cx, node, |file| matches!(Owner::of(file), Owner::Segment(_)) || restored.as_ref() == Some(file));
             let damage =
                 |process: &Node<S::Machine>| process.core().map(|core| (lost_entries(core), core.log().has_lost_members()));
-            let (lost, doubts_members) = self.arena.with_process(node, damage).flatten().unwrap_or_default();
-            self.judge.check_rare(self.at(node), Fact::Lacks { lost: &lost, doubts_members });
-            self.rehearse(node);
+            let (lost, doubts_members) = cx.with_process(node, damage).flatten().unwrap_or_default();
+            cx.judge.check_rare(cx.at(node), Fact::Lacks { lost: &lost, doubts_members });
+            self.rehearse(cx, node);
         }
         if let Observation::MembersChanged { index, .. } = observation
-            && let Some(id) = self.arena.with_process(node, |process| entry_with_members(process.core()?, index)).flatten()
+            && let Some(id) = cx.with_process(node, |process| entry_with_members(process.core()?, index)).flatten()
         {
-            self.judge.check_rare(self.at(node), Fact::NamesMembers(id));
+            cx.judge.check_rare(cx.at(node), Fact::NamesMembers(id));
         }
         if let Observation::MembersChanged { .. } = observation {
-            self.rehearse(node);
+            self.rehearse(cx, node);
         }
         if let Observation::SnapshotTaken { last } | Observation::LogReplaced { last, .. } = observation {
             let snapshot = file_name(last);
-            self.audit_synced(node, |file| *file == snapshot);
-            self.audit_whole(node, last);
+            audit_synced(cx, node, |file| *file == snapshot);
+            audit_whole(cx, node, last);
         }
         if let Observation::SnapshotTaken { last } | Observation::StatePersisted { last } = observation {
-            self.audit_purge(node, last.index);
+            audit_purge(cx, node, last.index);
         }
         if let Observation::Purged { through } = observation
-            && let Some(needed) = self.needed_behind(node).filter(|needed| *needed < through)
+            && let Some(needed) = needed_behind(cx, node).filter(|needed| *needed < through)
         {
-            self.found_in(
+            found_in(
+                cx.judge,
                 node,
                 &format!("found the log purged up to index {through}, and a follower gets a snapshot up to {needed}"),
             );
         }
     }
 
-    /// Judges files on which a node begins to rely. A power loss seldom comes at the moment that shows a missing sync.
-    fn audit_synced(&mut self, node: NodeId, is_meant: impl Fn(&FileName) -> bool) {
-        // A node may write a snapshot once more under the same name. A power loss then brings back an equal one.
-        let is_safe = |disk: &Disk, file: &FileName| {
-            disk.is_synced(file) || matches!(Owner::of(file), Owner::Snapshot(_)) && disk.has_equal_promise(file)
-        };
-        let unsynced = |disk: &Disk| disk.names().find(|file| is_meant(file) && !is_safe(disk, file)).cloned();
-        if let Some(file) = self.arena.with_disk(node, unsynced).flatten().filter(|_| self.judge.sight.disks.is_sound(node.0)) {
-            let found = format!("node {node} relies on {}, and has not synced the file or its name", file.0);
-            self.audit_fails(Property::AcknowledgedDurable, found);
-        }
-    }
-
-    /// Judges a frame that a running node begins to write. A start takes a frame for rotten if torn data lies behind it.
-    pub(super) fn audit_frame(&mut self, node: NodeId, op: &DiskOp) {
-        if let DiskOp::WriteSync { file, .. } = op
-            && matches!(Owner::of(file), Owner::Segment(_))
-            && self.judge.sight.cluster.get(node.0).is_some_and(|view| view.running)
-        {
-            self.audit_synced(node, |other| other == file);
-        }
-    }
-
-    /// Reads a new snapshot of a node whose disk or state machine may have failed. The next snapshot would replace one with a hole
-    /// before anybody reads it.
-    fn audit_whole(&mut self, node: NodeId, last: LogId) {
-        let has_hole = |disk: &Disk| {
-            let mut copy = disk.clone();
-            let is_there = disk.is_intact() && disk.names().any(|file| *file == file_name(last));
-            is_there && read_snapshot::<SnapshotFault>(last, &mut |op| copy.execute(op, Stamp::default()), |_| Ok(())).is_err()
-        };
-        let disks = &self.judge.sight.disks;
-        let may_have_failed = disks.went_wrong(node.0) || self.plan.engine.refused_snapshots_ppm > 0;
-        if may_have_failed && !disks.was_damaged(node.0) && self.arena.with_disk(node, has_hole) == Some(true) {
-            let found = format!("node {node} relies on the snapshot up to {last}, and has not written all of it");
-            self.audit_fails(Property::AcknowledgedDurable, found);
-        }
-    }
-
-    fn audit_fails(&mut self, property: Property, found: String) {
-        self.judge.sight.found_by("audit", Some(Violation::new(property, found)));
-    }
-
-    fn found_in(&mut self, node: NodeId, error: &str) {
-        self.audit_fails(Property::Bounded, format!("node {node}: {error}"));
-    }
-
     /// The node whose turn it is. The leader has every other one.
-    fn take_audit_turn(&mut self) -> u64 {
-        let number = self.state.audit_turn.number + 1;
-        let node =
-            self.judge.sight.cluster.leader().filter(|_| number.is_multiple_of(2)).unwrap_or(1 + number / 2 % self.plan.nodes);
+    fn take_audit_turn(&mut self, cx: &mut Context<'_, S>) -> u64 {
+        let number = self.audit_turn.number + 1;
+        let node = cx.judge.sight.cluster.leader().filter(|_| number.is_multiple_of(2)).unwrap_or(1 + number / 2 % cx.plan.nodes);
         let entries =
             |process: &Node<S::Machine>| process.core().map(|core| core.log().last().index.0 - core.log().head().index.0);
-        let entries = self.arena.with_process(NodeId(node), entries).flatten().unwrap_or(0);
-        self.state.audit_turn = Turn { number, due: self.arena.events() + EVENTS_MIN + EVENTS_PER_ENTRY * entries };
+        let entries = cx.with_process(NodeId(node), entries).flatten().unwrap_or(0);
+        self.audit_turn = Turn { number, due: cx.events() + EVENTS_MIN + EVENTS_PER_ENTRY * entries };
         node
     }
+}
 
-    /// Compares a leader's records with the acknowledgements that it got. Records may begin anew when the members change.
-    fn audit_matched(&self, node: NodeId, core: &Core) -> Result<(), String> {
-        let Role::Leader(leader) = core.role() else { return Ok(()) };
-        let (pipelines, term, members) = (&self.judge.counts.pipelines, core.hard_state().term.0, core.membership());
-        for (follower, progress) in &leader.followers {
-            let expected = match pipelines.acknowledged(node.0, follower.0, term) {
-                // A removed node counts for no quorum. The leader forgets its incarnation with the next purge, and calls it by the first.
-                _ if !members.contains(*follower) => pipelines.acknowledged_by_any(node.0, follower.0, term),
-                (heard, _) if heard < members.incarnation(*follower) => 0,
-                (_, index) => index,
-            };
-            let found = progress.matched.0;
-            let may_forget = self.judge.nodes.has_regrouped || pipelines.has_lost(node.0, follower.0, term);
-            if found > expected || found < expected && !may_forget {
-                return Err(format!("found node {follower} matched at {found}, and it has acknowledged index {expected}"));
-            }
-        }
-        Ok(())
+/// Judges files on which a node begins to rely. A power loss seldom comes at the moment that shows a missing sync.
+fn audit_synced<S: Subject>(cx: &mut Context<'_, S>, node: NodeId, is_meant: impl Fn(&FileName) -> bool) {
+    // A node may write a snapshot once more under the same name. A power loss then brings back an equal one.
+    let is_safe = |disk: &Disk, file: &FileName| {
+        disk.is_synced(file) || matches!(Owner::of(file), Owner::Snapshot(_)) && disk.has_equal_promise(file)
+    };
+    let unsynced = |disk: &Disk| disk.names().find(|file| is_meant(file) && !is_safe(disk, file)).cloned();
+    if let Some(file) = cx.with_disk(node, unsynced).flatten().filter(|_| cx.judge.sight.disks.is_sound(node.0)) {
+        let found = format!("node {node} relies on {}, and has not synced the file or its name", file.0);
+        audit_fails(cx.judge, Property::AcknowledgedDurable, found);
     }
+}
 
-    /// A node keeps a snapshot of its purged entries, even one that it could not read. Only a database may stand in for it.
-    fn audit_covered(&self, node: NodeId, core: &Core) -> Result<(), String> {
-        let head = core.log().head().index;
-        let covers = |file: &FileName| matches!(Owner::of(file), Owner::Snapshot(last) if last.index >= head);
-        let may_lack = head.0 == 0 || self.plan.engine.database || self.judge.sight.disks.was_damaged(node.0);
-        if may_lack || self.arena.with_disk(node, |disk| disk.names().any(covers)) != Some(false) {
-            return Ok(());
-        }
-        Err(format!("found the log purged up to index {head}, and no snapshot of that on the disk"))
+/// Judges a frame that a running node begins to write. A start takes a frame for rotten if torn data lies behind it.
+pub(super) fn audit_frame<S: Subject>(cx: &mut Context<'_, S>, node: NodeId, op: &DiskOp) {
+    if let DiskOp::WriteSync { file, .. } = op
+        && matches!(Owner::of(file), Owner::Segment(_))
+        && cx.judge.sight.cluster.get(node.0).is_some_and(|view| view.running)
+    {
+        audit_synced(cx, node, |other| other == file);
     }
+}
 
-    /// Judges how much of its log a node keeps, at the instant when it has taken a snapshot up to `last`.
-    fn audit_purge(&mut self, node: NodeId, last: LogIndex) {
-        let needed = self.needed_behind(node).map_or(u64::MAX, |needed| needed.0);
-        let audit = |process: &Node<S::Machine>| {
-            let core = process.core().filter(|_| !process.knows_older_release())?;
-            if process.may_lack_room() && core.leader().is_none() {
-                return None; // It may keep the last room of its disk for a later purge, which frees more.
-            }
-            let due = last.0.saturating_sub(self.plan.engine.trailing_entries).min(needed);
-            // A witness that was removed forgets its kind with this very purge, and with it what it had to keep.
-            let due = if self.is_witness(node) { due.min(core.kept_for_replicas()?.0) } else { due };
-            let (head, due) = (core.log().head().index.0, due.min(core.durable_log().index.0));
-            (head < due).then(|| format!("found the log purged up to index {head} beside a new snapshot, expected index {due}"))
+/// Reads a new snapshot of a node whose disk or state machine may have failed. The next snapshot would replace one with a hole
+/// before anybody reads it.
+fn audit_whole<S: Subject>(cx: &mut Context<'_, S>, node: NodeId, last: LogId) {
+    let has_hole = |disk: &Disk| {
+        let mut copy = disk.clone();
+        let is_there = disk.is_intact() && disk.names().any(|file| *file == file_name(last));
+        is_there && read_snapshot::<SnapshotFault>(last, &mut |op| copy.execute(op, Stamp::default()), |_| Ok(())).is_err()
+    };
+    let disks = &cx.judge.sight.disks;
+    let may_have_failed = disks.went_wrong(node.0) || cx.plan.engine.refused_snapshots_ppm > 0;
+    if may_have_failed && !disks.was_damaged(node.0) && cx.with_disk(node, has_hole) == Some(true) {
+        let found = format!("node {node} relies on the snapshot up to {last}, and has not written all of it");
+        audit_fails(cx.judge, Property::AcknowledgedDurable, found);
+    }
+}
+
+fn audit_fails(judge: &mut Judge, property: Property, found: String) {
+    judge.sight.found_by("audit", Some(Violation::new(property, found)));
+}
+
+fn found_in(judge: &mut Judge, node: NodeId, error: &str) {
+    audit_fails(judge, Property::Bounded, format!("node {node}: {error}"));
+}
+
+/// Compares a leader's records with the acknowledgements that it got. Records may begin anew when the members change.
+fn audit_matched(judge: &Judge, node: NodeId, core: &Core) -> Result<(), String> {
+    let Role::Leader(leader) = core.role() else { return Ok(()) };
+    let (pipelines, term, members) = (&judge.counts.pipelines, core.hard_state().term.0, core.membership());
+    for (follower, progress) in &leader.followers {
+        let expected = match pipelines.acknowledged(node.0, follower.0, term) {
+            // A removed node counts for no quorum. The leader forgets its incarnation with the next purge, and calls it by the first.
+            _ if !members.contains(*follower) => pipelines.acknowledged_by_any(node.0, follower.0, term),
+            (heard, _) if heard < members.incarnation(*follower) => 0,
+            (_, index) => index,
         };
-        if let Some(error) = self.arena.with_process(node, audit).flatten() {
-            self.found_in(node, &error);
+        let found = progress.matched.0;
+        let may_forget = judge.nodes.has_regrouped || pipelines.has_lost(node.0, follower.0, term);
+        if found > expected || found < expected && !may_forget {
+            return Err(format!("found node {follower} matched at {found}, and it has acknowledged index {expected}"));
         }
     }
+    Ok(())
+}
 
-    /// The end of the oldest snapshot that a leader sends to a follower that answers and can store it. That follower goes on with
-    /// the log behind it, and keeps it while it catches up.
-    fn needed_behind(&self, node: NodeId) -> Option<LogIndex> {
-        let (now, span_ns) = (self.arena.local_now(node)?, self.plan.engine.election_timeout.high.0);
-        self.arena.with_process(node, |process| {
-            let Role::Leader(leader) = process.core()?.role() else { return None };
-            let heard = leader.followers.iter().filter(|(_, progress)| progress.heard_at.is_within_ns(span_ns, now));
-            let behind = |progress: &Progress| {
-                let caught_up_to = progress.catches_up().then_some(progress.matched);
-                progress.snapshot().map(|sent| sent.index).filter(|_| !progress.is_stuck()).or(caught_up_to)
-            };
-            heard.filter_map(|(_, progress)| behind(progress)).min()
-        })?
+/// A node keeps a snapshot of its purged entries, even one that it could not read. Only a database may stand in for it.
+fn audit_covered<S: Subject>(cx: &Context<'_, S>, node: NodeId, core: &Core) -> Result<(), String> {
+    let head = core.log().head().index;
+    let covers = |file: &FileName| matches!(Owner::of(file), Owner::Snapshot(last) if last.index >= head);
+    let may_lack = head.0 == 0 || cx.plan.engine.database || cx.judge.sight.disks.was_damaged(node.0);
+    if may_lack || cx.with_disk(node, |disk| disk.names().any(covers)) != Some(false) {
+        return Ok(());
     }
+    Err(format!("found the log purged up to index {head}, and no snapshot of that on the disk"))
+}
+
+/// Judges how much of its log a node keeps, at the instant when it has taken a snapshot up to `last`.
+fn audit_purge<S: Subject>(cx: &mut Context<'_, S>, node: NodeId, last: LogIndex) {
+    let needed = needed_behind(cx, node).map_or(u64::MAX, |needed| needed.0);
+    let audit = |process: &Node<S::Machine>| {
+        let core = process.core().filter(|_| !process.knows_older_release())?;
+        if process.may_lack_room() && core.leader().is_none() {
+            return None; // It may keep the last room of its disk for a later purge, which frees more.
+        }
+        let due = last.0.saturating_sub(cx.plan.engine.trailing_entries).min(needed);
+        // A witness that was removed forgets its kind with this very purge, and with it what it had to keep.
+        let due = if is_witness(cx.plan, node) { due.min(core.kept_for_replicas()?.0) } else { due };
+        let (head, due) = (core.log().head().index.0, due.min(core.durable_log().index.0));
+        (head < due).then(|| format!("found the log purged up to index {head} beside a new snapshot, expected index {due}"))
+    };
+    if let Some(error) = cx.with_process(node, audit).flatten() {
+        found_in(cx.judge, node, &error);
+    }
+}
+
+/// The end of the oldest snapshot that a leader sends to a follower that answers and can store it. That follower goes on with
+/// the log behind it, and keeps it while it catches up.
+fn needed_behind<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> Option<LogIndex> {
+    let (now, span_ns) = (cx.local_now(node)?, cx.plan.engine.election_timeout.high.0);
+    cx.with_process(node, |process| {
+        let Role::Leader(leader) = process.core()?.role() else { return None };
+        let heard = leader.followers.iter().filter(|(_, progress)| progress.heard_at.is_within_ns(span_ns, now));
+        let behind = |progress: &Progress| {
+            let caught_up_to = progress.catches_up().then_some(progress.matched);
+            progress.snapshot().map(|sent| sent.index).filter(|_| !progress.is_stuck()).or(caught_up_to)
+        };
+        heard.filter_map(|(_, progress)| behind(progress)).min()
+    })?
 }
 
 /// The core of a node, unless damage may hide its members.

@@ -9,16 +9,14 @@ use bytes::Bytes;
 use squall_checkers::history::Outcome;
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::applier::command::Command;
-use squall_raft::node::Node;
 use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::types::{LogIndex, NodeId, SessionId};
 
 use super::liveness::outages::writes::{self, Writes};
 use super::subject::{Ask, Subject};
-use crate::arena::Arena;
 use crate::plan::Operation;
-use crate::run::Run;
 use crate::run::clients::{ClientAction, ClientContext, Source};
+use crate::run::context::Context;
 use crate::system::{Asked, Begin, Caller, Next, Turn};
 
 /// The session of a client.
@@ -184,17 +182,15 @@ impl Session {
     }
 }
 
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
-    /// Judges the end of a session. It needs a full table, or enough time without a command.
-    #[cold]
-    pub(super) fn judge_lost_session(&mut self, unused_ns: u64) {
-        let (expiry_ns, sessions_max) = (self.plan.engine.session_expiry.0, self.plan.engine.limits.sessions_max);
-        let may_be_full = self.judge.checks.sessions.registrations_max() > sessions_max;
-        let may_be_old = expiry_ns > 0 && self.judge.led_ns_max(unused_ns) >= expiry_ns;
-        if self.options.checks && !may_be_full && !may_be_old {
-            let found = format!("found a session closed at most {unused_ns} ns after its last command, and there is room for it");
-            self.fail("sessions", Violation::new(Property::ExactlyOnce, found));
-        }
+/// Judges the end of a session. It needs a full table, or enough time without a command.
+#[cold]
+pub(super) fn judge_lost_session<S: Subject>(cx: &mut Context<'_, S>, unused_ns: u64) {
+    let (expiry_ns, sessions_max) = (cx.plan.engine.session_expiry.0, cx.plan.engine.limits.sessions_max);
+    let may_be_full = cx.judge.checks.sessions.registrations_max() > sessions_max;
+    let may_be_old = expiry_ns > 0 && cx.judge.led_ns_max(unused_ns) >= expiry_ns;
+    if cx.has_checks() && !may_be_full && !may_be_old {
+        let found = format!("found a session closed at most {unused_ns} ns after its last command, and there is room for it");
+        cx.fail("sessions", Violation::new(Property::ExactlyOnce, found));
     }
 }
 

@@ -9,11 +9,10 @@ use squall_raft::applier::StateMachine;
 use squall_raft::node::Node;
 use squall_raft::types::NodeId;
 
+use super::hooks::EngineHooks;
 use super::subject::Subject;
-use crate::arena::Arena;
 use crate::plan::Plan;
-use crate::run::{Both, Run};
-use crate::world::Observer;
+use crate::run::context::Context;
 
 /// The state machine of a node's first start.
 pub(super) fn empty<S: Subject>(plan: &Plan, subject: &S) -> S::Machine {
@@ -21,32 +20,32 @@ pub(super) fn empty<S: Subject>(plan: &Plan, subject: &S) -> S::Machine {
     subject.refusing_snapshots(machine, plan.engine.refused_snapshots_ppm)
 }
 
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+impl<S: Subject> EngineHooks<S> {
     /// Copies the state that each node has persisted.
-    pub(super) fn copy_databases(&mut self) {
-        for node in self.arena.node_ids().filter(|_| self.plan.engine.database) {
-            let copy = |process: &Node<S::Machine>| self.system.after_crash(process.applier()?.machine());
-            let earlier = self.arena.take_persisted(node);
-            if let Some(database) = self.arena.with_process(node, copy).flatten().or_else(|| copy(&earlier?)) {
-                self.state.databases.insert(node, database);
+    pub(super) fn copy_databases(&mut self, cx: &mut Context<'_, S>) {
+        for node in cx.node_ids().filter(|_| cx.plan.engine.database) {
+            let copy = |process: &Node<S::Machine>| self.subject.after_crash(process.applier()?.machine());
+            let earlier = cx.take_persisted(node);
+            if let Some(database) = cx.with_process(node, copy).flatten().or_else(|| copy(&earlier?)) {
+                self.databases.insert(node, database);
             }
         }
     }
 
     /// Gives a node the last copy of its database, for its next start.
-    pub(super) fn open_database(&mut self, node: NodeId, observer: &mut dyn Observer<Node<S::Machine>>) {
-        if let Some(database) = self.state.databases.remove(&node) {
-            self.arena.reconfigure(node, |config| config.machine = database, &mut Both::of(&mut self.judge, observer));
+    pub(super) fn open_database(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
+        if let Some(database) = self.databases.remove(&node) {
+            cx.reconfigure(node, |config| config.machine = database);
         }
     }
 
     /// Empties the database of a node that has lost its disks.
-    pub(super) fn lose_database(&mut self, node: NodeId) {
-        self.state.databases.extend(self.plan.engine.database.then(|| (node, empty(&self.plan, &self.system))));
+    pub(super) fn lose_database(&mut self, plan: &Plan, node: NodeId) {
+        self.databases.extend(plan.engine.database.then(|| (node, empty(plan, &self.subject))));
     }
+}
 
-    /// Returns whether a node's present state machine has persisted a state. One from a snapshot has not.
-    pub(super) fn has_persisted(&self, node: NodeId) -> bool {
-        self.arena.with_process(node, |process| process.applier()?.machine().persisted()).flatten().is_some()
-    }
+/// Returns whether a node's present state machine has persisted a state. One from a snapshot has not.
+pub(super) fn has_persisted<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> bool {
+    cx.with_process(node, |process| process.applier()?.machine().persisted()).flatten().is_some()
 }

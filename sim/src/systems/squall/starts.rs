@@ -7,56 +7,56 @@ use squall_raft::log_view::View;
 use squall_raft::node::Node;
 use squall_raft::types::{LogIndex, NodeId};
 
+use super::databases::has_persisted;
+use super::hooks::EngineHooks;
 use super::subject::Subject;
-use crate::arena::Arena;
-use crate::run::{Both, Run};
+use crate::run::context::Context;
 use crate::scenario::Mark;
-use crate::system::Watcher;
 
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+impl<S: Subject> EngineHooks<S> {
     /// Lets a node's folder meet its slips. Returns false if the node has lost its disk, and starts later with another one.
-    pub(super) fn prepare_folder(&mut self, node: NodeId, observer: &mut Watcher<'_, S>) -> bool {
+    pub(super) fn prepare_folder(&mut self, cx: &mut Context<'_, S>, node: NodeId) -> bool {
         if self.is_lost(node.0) {
-            self.renew(node.0, observer);
+            self.renew(cx, node.0);
             return false;
         }
-        if !self.has_slipped(node) {
-            self.drill(node);
+        if !self.has_slipped(cx, node) {
+            self.drill(cx, node);
         }
-        if !self.judge.sight.cluster.get(node.0).is_some_and(|view| view.up) {
-            self.slip(node, observer);
+        if !cx.judge.sight.cluster.get(node.0).is_some_and(|view| view.up) {
+            self.slip(cx, node);
         }
         true
     }
 
     /// Notes that a node has read its disk. After the first time an empty folder means a lost log, so the node may no longer start
     /// a new one.
-    pub(super) fn came_up(&mut self, node: NodeId, observer: &mut Watcher<'_, S>) {
-        let applied = self.arena.with_process(node, |process| Some(process.applier()?.applied())).flatten();
-        self.state.restored.insert(node, applied.unwrap_or_default());
-        self.correct_settings(node, observer);
-        self.judge.sight.marks.hit_if(self.has_persisted(node), Mark::StartedFromDatabase);
-        if self.state.known.insert(node) {
-            self.arena.reconfigure(node, |config| config.raft.initialize = false, &mut Both::of(&mut self.judge, observer));
+    pub(super) fn came_up(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
+        let applied = cx.with_process(node, |process| Some(process.applier()?.applied())).flatten();
+        self.restored.insert(node, applied.unwrap_or_default());
+        self.correct_settings(cx, node);
+        cx.judge.sight.marks.hit_if(has_persisted(cx, node), Mark::StartedFromDatabase);
+        if self.known.insert(node) {
+            cx.reconfigure(node, |config| config.raft.initialize = false);
         }
-        self.judge_comebacks();
+        judge_comebacks(cx);
     }
 
     /// Forgets a node whose disk was replaced: its next start is a first one.
-    pub(super) fn forget_starts(&mut self, node: NodeId) {
-        self.state.known.remove(&node);
-        self.supervisor.forget(node.0);
+    pub(super) fn forget_starts(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
+        self.known.remove(&node);
+        cx.forget_halts(node);
     }
+}
 
-    /// Judges nodes that came up with a log that no node has written in this form.
-    fn judge_comebacks(&mut self) {
-        for (node, at_ns, promised_index) in std::mem::take(&mut self.judge.doubtful) {
-            let Some((last_index, damaged)) = self.arena.with_process(NodeId(node), damage_reported).flatten() else { continue };
-            let came_back = CameBack { node, at_ns, last_index, promised_index, damaged };
-            match came_back.judge() {
-                Ok(()) => self.judge.sight.marks.hit(Mark::RotReported),
-                Err(violation) => self.fail("damage", violation),
-            }
+/// Judges nodes that came up with a log that no node has written in this form.
+fn judge_comebacks<S: Subject>(cx: &mut Context<'_, S>) {
+    for (node, at_ns, promised_index) in std::mem::take(&mut cx.judge.doubtful) {
+        let Some((last_index, damaged)) = cx.with_process(NodeId(node), damage_reported).flatten() else { continue };
+        let came_back = CameBack { node, at_ns, last_index, promised_index, damaged };
+        match came_back.judge() {
+            Ok(()) => cx.judge.sight.marks.hit(Mark::RotReported),
+            Err(violation) => cx.fail("damage", violation),
         }
     }
 }

@@ -5,54 +5,52 @@
 use squall_raft::types::NodeId;
 
 use super::reports::Nodes;
-use crate::arena::Arena;
 use crate::plan::{Ends, Plan};
-use crate::protocol::node::Host;
 use crate::protocol::system::OwnProtocol;
-use crate::run::{Both, Run};
+use crate::run::context::Context;
 use crate::scenario::What;
-use crate::system::Watcher;
 
 /// The running nodes whose logs are the most up to date.
-fn newest<A: Arena<Host>>(run: &Run<OwnProtocol, A>) -> impl Iterator<Item = u64> {
-    let end = |node: u64| (run.judge.raft.node(node).log.last(), run.judge.raft.node(node).log.len());
-    let best = (1..=run.plan.nodes).map(end).max();
-    (1..=run.plan.nodes).filter(move |node| Some(end(*node)) == best)
+fn newest(cx: &Context<'_, OwnProtocol>) -> impl Iterator<Item = u64> {
+    let end = |node: u64| (cx.judge.raft.node(node).log.last(), cx.judge.raft.node(node).log.len());
+    let best = (1..=cx.plan.nodes).map(end).max();
+    (1..=cx.plan.nodes).filter(move |node| Some(end(*node)) == best)
 }
 
 /// Switches the nodes off that no present member knows. One that has missed its removal may disturb elections for ever.
-pub(crate) fn retire_former_members<A: Arena<Host>>(run: &mut Run<OwnProtocol, A>, observer: &mut Watcher<'_, OwnProtocol>) {
+pub(crate) fn retire_former_members(cx: &mut Context<'_, OwnProtocol>) {
     let with_members = |known: Nodes, _| {
-        let is_member = |node: &u64| known.iter().any(|by| run.judge.raft.node(by).members.has(*node));
-        (1..=run.plan.nodes).filter(is_member).fold(known, Nodes::with)
+        let is_member = |node: &u64| known.iter().any(|by| cx.judge.raft.node(by).members.has(*node));
+        (1..=cx.plan.nodes).filter(is_member).fold(known, Nodes::with)
     };
-    let known = (0..run.plan.nodes).fold(newest(run).fold(Nodes::default(), Nodes::with), with_members);
-    for node in (1..=run.plan.nodes).filter(|node| !known.has(*node)) {
-        run.arena.kill(NodeId(node), &mut Both::of(&mut run.judge, observer));
+    let known = (0..cx.plan.nodes).fold(newest(cx).fold(Nodes::default(), Nodes::with), with_members);
+    for node in (1..=cx.plan.nodes).filter(|node| !known.has(*node)) {
+        cx.kill(NodeId(node));
     }
 }
 
 /// Tells clients the members. Nodes that have left may send them around in a circle, and the whole core may have left.
-pub(crate) fn direct_clients<A: Arena<Host>>(run: &mut Run<OwnProtocol, A>) {
-    let Some(leader) = run.sight().cluster.leader() else { return };
-    let members = run.judge.raft.node(leader).members;
-    run.asked = run.arena.node_ids().filter(|node| node.0 == leader || members.has(node.0) && run.core.contains(node)).collect();
+pub(crate) fn direct_clients(cx: &mut Context<'_, OwnProtocol>) {
+    let Some(leader) = cx.judge.sight.cluster.leader() else { return };
+    let members = cx.judge.raft.node(leader).members;
+    cx.clients.asked =
+        cx.node_ids().filter(|node| node.0 == leader || members.has(node.0) && cx.healing().core.contains(node)).collect();
 }
 
 /// The first demand that the cluster does not meet now.
-pub(crate) fn missing<A: Arena<Host>>(run: &Run<OwnProtocol, A>) -> Option<String> {
-    let Some(leader) = run.sight().cluster.leader() else {
-        let is_stranded = newest(run).all(|node| !run.judge.raft.node(node).members.configuration().is_voter(NodeId(node)));
+pub(crate) fn missing(cx: &Context<'_, OwnProtocol>) -> Option<String> {
+    let Some(leader) = cx.judge.sight.cluster.leader() else {
+        let is_stranded = newest(cx).all(|node| !cx.judge.raft.node(node).members.configuration().is_voter(NodeId(node)));
         return Some(
             if is_stranded { "nobody leads, and the newest log gives its node no vote" } else { "there is no leader" }.to_owned(),
         );
     };
-    let (raft, last) = (&run.judge.raft, run.judge.raft.node(leader).log.len() as u64);
+    let (raft, last) = (&cx.judge.raft, cx.judge.raft.node(leader).log.len() as u64);
     let (members, commit) = (raft.node(leader).members, raft.node(leader).commit);
     if commit < last {
         return Some(format!("the leader, node {leader}, has committed up to index {commit}, expected its last index {last}"));
     }
-    let NodeId(node) = run.core.iter().find(|NodeId(node)| members.has(*node) && raft.node(*node).applied != last)?;
+    let NodeId(node) = cx.healing().core.iter().find(|NodeId(node)| members.has(*node) && raft.node(*node).applied != last)?;
     let (own, of_leader) = (raft.node(*node), format!("the leader, node {leader}, up to index {last}"));
     Some(match own.log.len() as u64 {
         _ if own.term > raft.node(leader).term => format!("node {node} has a higher term than its leader, node {leader}"),
@@ -63,10 +61,10 @@ pub(crate) fn missing<A: Arena<Host>>(run: &Run<OwnProtocol, A>) -> Option<Strin
 }
 
 /// Returns whether the cluster deserves more than its time: a node is still applying a backlog. This ends at five times the limit.
-pub(crate) fn is_catching_up<A: Arena<Host>>(run: &Run<OwnProtocol, A>, bound_ns: u64) -> bool {
-    let (now_ns, engine) = (run.arena.now(), &run.plan.engine);
-    now_ns - run.judge.raft.applied_at_ns < 10 * engine.election_timeout.high.0 + engine.apply_time.high.0
-        && now_ns - run.healed_at_ns < bound_ns.saturating_mul(5)
+pub(crate) fn is_catching_up(cx: &Context<'_, OwnProtocol>, bound_ns: u64) -> bool {
+    let (now_ns, engine) = (cx.now_ns(), &cx.plan.engine);
+    now_ns - cx.judge.raft.applied_at_ns < 10 * engine.election_timeout.high.0 + engine.apply_time.high.0
+        && now_ns - cx.healing().at_ns < bound_ns.saturating_mul(5)
 }
 
 /// Lets permanent faults end with the safety phase, unless they keep nodes down. Raft itself promises no progress beside a node that

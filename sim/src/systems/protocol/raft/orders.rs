@@ -3,16 +3,12 @@
 use squall_raft::types::NodeId;
 
 use super::reports::Members;
-use crate::arena::Arena;
 use crate::entropy::v1::mix;
 use crate::protocol::erased::Asking;
-use crate::protocol::node::Host;
 use crate::protocol::system::OwnProtocol;
+use crate::run::context::Context;
 use crate::run::faults::actions::Order as Planned;
 use crate::run::sight::position;
-use crate::run::{Both, Run};
-use crate::system::Watcher;
-use crate::world::{ClientId, RequestHandle};
 
 /// An operator's order. Like a request, it may come late or twice, and to a node that does not lead any more.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,16 +38,15 @@ enum Place {
 }
 
 /// Gives an order to a node, or to each one that leads.
-pub(crate) fn give<A: Arena<Host>>(
-    run: &mut Run<OwnProtocol, A>,
+pub(crate) fn give(
+    protocol: &OwnProtocol,
+    cx: &mut Context<'_, OwnProtocol>,
     (fault, to, planned): (u32, Option<u64>, &Planned),
-    observer: &mut Watcher<'_, OwnProtocol>,
 ) {
-    let ids = run.system.claims.ids.draw(run.plan.seed, run.plan.nodes);
-    for node in to.map_or_else(|| run.sight().cluster.leaders().collect(), |to| vec![to]) {
-        let Some(order) = order_for(node, planned, run.judge.raft.node(node).members, &ids) else { continue };
-        let both = &mut Both::of(&mut run.judge, observer);
-        run.arena.request(ClientId(0), RequestHandle(0), NodeId(node), Asking::Order(fault, order), both);
+    let ids = protocol.claims.ids.draw(cx.plan.seed, cx.plan.nodes);
+    for node in to.map_or_else(|| cx.judge.sight.cluster.leaders().collect(), |to| vec![to]) {
+        let Some(order) = order_for(node, planned, cx.judge.raft.node(node).members, &ids) else { continue };
+        cx.request(NodeId(node), Asking::Order(fault, order));
     }
 }
 

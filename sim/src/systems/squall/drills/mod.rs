@@ -30,20 +30,19 @@ mod stores;
 use std::collections::BTreeSet;
 
 use squall_checkers::violation::{Evidence, Property, Violation};
-use squall_raft::node::Node;
 use squall_raft::store::{Options, Recovered};
 use squall_raft::types::NodeId;
 
 use self::copy::DiskCopy;
 pub(super) use self::outages::Steps;
+use super::audits::audit_frame;
+use super::hooks::EngineHooks;
 use super::subject::Subject;
-use crate::arena::Arena;
 use crate::disk::Disk;
 use crate::entropy::v1::{between, mix};
-use crate::run::Run;
+use crate::run::context::Context;
 use crate::run::text::DiskOpText;
 use crate::scenario::Capability;
-use crate::world::Status;
 
 /// One of so many starts with an intact disk has a drill.
 const ONE_IN: u64 = 4;
@@ -57,68 +56,67 @@ const INTERRUPTIONS: u64 = 8;
 /// One of so many of them comes after a start that meets an error.
 const ERROR_ONE_IN: u64 = 2;
 
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+impl<S: Subject> EngineHooks<S> {
     /// Perhaps holds a drill with the disk of a node that is about to start.
-    pub(super) fn drill(&mut self, node: NodeId) {
-        let key = mix(self.plan.seed, node.0, self.arena.now(), 0, 0);
-        let is_wanted =
-            self.judge.disk_ops.is_some() && self.options.checks && self.state.drills < DRILLS_MAX && self.arena.now() > 0;
-        if !is_wanted || self.arena.status(node) != Some(Status::Down) || !key.is_multiple_of(ONE_IN) && !self.is_damaged(node) {
+    pub(super) fn drill(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
+        let key = mix(cx.plan.seed, node.0, cx.now_ns(), 0, 0);
+        let is_wanted = cx.judge.disk_ops.is_some() && cx.has_checks() && self.drills < DRILLS_MAX && cx.now_ns() > 0;
+        if !is_wanted || !cx.is_down(node) || !key.is_multiple_of(ONE_IN) && !cx.is_damaged(self, node) {
             return;
         }
-        self.state.drills += 1;
+        self.drills += 1;
         let judge = |disk: &Disk| {
             drill(&self.copy_of(node, disk), key)?;
             // A misdirected write may show only after a power loss. A database may have state that this disk lacks.
-            if !disk.is_intact() || self.judge.sight.disks.was_damaged(node.0) || self.plan.engine.database {
+            if !disk.is_intact() || cx.judge.sight.disks.was_damaged(node.0) || cx.plan.engine.database {
                 return Ok(());
             }
-            catch_ups::judge(disk, &self.state.configs[&node], &|| self.system.machine(), key)
+            catch_ups::judge(disk, &self.configs[&node], &|| self.subject.machine(), key)
                 .map_err(|error| format!("a catch-up {error}"))
         };
-        if let Some(Err(error)) = self.arena.with_disk(node, judge) {
+        if let Some(Err(error)) = cx.with_disk(node, judge) {
             let found = format!("a drill with a copy of the disk of node {node}: {error}");
-            self.drill_fails("crashed-disk", node, Violation::new(Property::Recoverability, found));
+            drill_fails(cx, "crashed-disk", node, Violation::new(Property::Recoverability, found));
         }
     }
 
-    /// Keeps the violation of a drill. The trace does not show a drill, so the evidence names the event at which it was held.
-    pub(super) fn drill_fails(&mut self, drill: &str, node: NodeId, violation: Box<Violation>) {
-        let what = format!("node {node} was copied for a drill, which the trace does not show");
-        let held = Evidence { event: self.arena.events(), at_ns: self.arena.now(), node: node.0, what };
-        self.judge.sight.found_by(&format!("drill-{drill}"), Some(violation.because([held])));
-    }
-
     /// Returns whether damage has hit more than payloads on a node's disk, so that a start would refuse it.
-    pub(super) fn has_broken_segment(&self, node: NodeId) -> bool {
-        self.arena.with_disk(node, |disk| self.copy_of(node, disk).start().is_err()) == Some(true)
+    pub(super) fn has_broken_segment(&self, cx: &Context<'_, S>, node: NodeId) -> bool {
+        cx.with_disk(node, |disk| self.copy_of(node, disk).start().is_err()) == Some(true)
     }
 
     fn copy_of(&self, node: NodeId, disk: &Disk) -> DiskCopy {
-        DiskCopy::of(disk, Options { initialize: false, ..Options::from(&self.state.configs[&node]) })
+        DiskCopy::of(disk, Options { initialize: false, ..Options::from(&self.configs[&node]) })
     }
 
     /// Perhaps holds drills with the disks on which operations have begun in this step.
     #[cold]
-    pub(super) fn drill_outages(&mut self) {
-        for (node, op) in self.judge.disk_ops.as_mut().map(std::mem::take).unwrap_or_default() {
-            let key = mix(self.plan.seed, node, self.arena.events(), 1, 0);
+    pub(super) fn drill_outages(&mut self, cx: &mut Context<'_, S>) {
+        for (node, op) in cx.judge.disk_ops.as_mut().map(std::mem::take).unwrap_or_default() {
+            let key = mix(cx.plan.seed, node, cx.events(), 1, 0);
             // In an arena without single disk operations, the disk has moved on.
-            let is_known = !A::CANNOT.contains(&Capability::DiskOps) && self.judge.sight.disks.has_never_failed(node);
+            let is_known = !self.abilities.cannot.contains(&Capability::DiskOps) && cx.judge.sight.disks.has_never_failed(node);
             if !is_known {
                 continue;
             }
-            self.audit_frame(NodeId(node), &op);
-            if !self.state.steps.picks(node, &op, key) {
+            audit_frame(cx, NodeId(node), &op);
+            if !self.steps.picks(node, &op, key) {
                 continue;
             }
-            let judge = |disk: &_| outages::judge(self.copy_of(NodeId(node), disk), &op, !self.plan.engine.database, key);
-            if let Some(Err(error)) = self.arena.with_disk(NodeId(node), judge) {
+            let judge = |disk: &_| outages::judge(self.copy_of(NodeId(node), disk), &op, !cx.plan.engine.database, key);
+            if let Some(Err(error)) = cx.with_disk(NodeId(node), judge) {
                 let found = format!("a drill with a copy of the disk of node {node} during `{}`: {error}", DiskOpText(&op));
-                self.drill_fails("running-disk", NodeId(node), Violation::new(Property::Recoverability, found));
+                drill_fails(cx, "running-disk", NodeId(node), Violation::new(Property::Recoverability, found));
             }
         }
     }
+}
+
+/// Keeps the violation of a drill. The trace does not show a drill, so the evidence names the event at which it was held.
+pub(super) fn drill_fails<S: Subject>(cx: &mut Context<'_, S>, drill: &str, node: NodeId, violation: Box<Violation>) {
+    let what = format!("node {node} was copied for a drill, which the trace does not show");
+    let held = Evidence { event: cx.events(), at_ns: cx.now_ns(), node: node.0, what };
+    cx.judge.sight.found_by(&format!("drill-{drill}"), Some(violation.because([held])));
 }
 
 fn drill(crashed: &DiskCopy, key: u64) -> Result<(), String> {

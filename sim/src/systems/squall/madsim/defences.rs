@@ -50,8 +50,9 @@ fn servers_halt_in_order_and_defend_themselves() {
         while !run.is_over() {
             run.step(&mut ());
         }
-        run.arena.await_answers();
-        assert_eq!(run.arena.audit_halt().or_else(|| run.arena.audit_defences()), None, "seed {seed}");
+        let mut arena = run.into_arena();
+        arena.await_answers();
+        assert_eq!(arena.audit_halt().or_else(|| arena.audit_defences()), None, "seed {seed}");
     }
 }
 

@@ -8,12 +8,13 @@ use squall_raft::node::Node;
 use squall_raft::store::snapshot::{Records, SnapshotHeader, file_name};
 use squall_raft::types::NodeId;
 
-use crate::arena::Arena;
 use crate::disk::Disk;
 use crate::entropy::v1::mix;
-use crate::run::Run;
+use crate::plan::Plan;
+use crate::run::context::Context;
 use crate::run::subject::Subject;
 use crate::systems::squall::checks::Fact;
+use crate::systems::squall::hooks::EngineHooks;
 use crate::systems::squall::settings;
 
 /// More than the first record of a snapshot takes.
@@ -22,15 +23,15 @@ const HEADER_BYTES: usize = 4 << 10;
 /// A careless operator orders one of so many changes without a look at the disks.
 const CARELESS_ONE_IN: u64 = 8;
 
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+impl<S: Subject> EngineHooks<S> {
     /// All configurations that are effective or uncommitted on any node, each once.
-    pub(crate) fn configurations(&self) -> Vec<Configuration> {
-        if self.state.members.is_empty() {
-            return vec![self.first_members()]; // They never changed.
+    pub(crate) fn configurations(&self, cx: &Context<'_, S>) -> Vec<Configuration> {
+        if self.members.is_empty() {
+            return vec![first_members(cx.plan)]; // They never changed.
         }
         let mut all = Vec::new();
-        for node in self.arena.node_ids() {
-            let members = self.members_of(node);
+        for node in cx.node_ids() {
+            let members = self.members_of(cx, node);
             if !all.contains(&members) {
                 all.push(members);
             }
@@ -38,66 +39,44 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         all
     }
 
-    fn first_members(&self) -> Configuration {
-        settings::members(&self.plan).expect("a cluster has nodes")
-    }
-
-    /// True if operators let a node join without a state machine only. It keeps its disk when it leaves, so it never has the state.
-    pub(crate) fn is_witness(&self, node: NodeId) -> bool {
-        node.0 > settings::replicas(&self.plan)
-    }
-
     /// The members that a node knows. A node that is down will come back with those that it knew last.
-    pub(crate) fn members_of(&self, node: NodeId) -> Configuration {
-        let known = || self.state.members.get(&node).cloned();
-        self.present_members_of(node).or_else(known).unwrap_or_else(|| self.first_members())
-    }
-
-    /// The members that a running node acts by.
-    fn present_members_of(&self, node: NodeId) -> Option<Configuration> {
-        self.arena.with_process(node, |process| process.core().map(|core| core.membership().clone())).flatten()
+    pub(crate) fn members_of(&self, cx: &Context<'_, S>, node: NodeId) -> Configuration {
+        let known = || self.members.get(&node).cloned();
+        present_members_of(cx, node).or_else(known).unwrap_or_else(|| first_members(cx.plan))
     }
 
     /// Tells the checkers about nodes whose members may have changed in the last step.
-    pub(crate) fn follow_members(&mut self) {
-        for node in std::mem::take(&mut self.judge.regrouped).into_iter().map(NodeId) {
+    pub(crate) fn follow_members(&mut self, cx: &mut Context<'_, S>) {
+        for node in std::mem::take(&mut cx.judge.regrouped).into_iter().map(NodeId) {
             // A node may have gone down in the same step, before anybody could look.
-            let Some(members) = self.present_members_of(node) else { continue };
-            self.judge.know_members(self.at(node), &members);
-            self.state.members.insert(node, members);
-        }
-    }
-
-    /// Lets the judge look at the beginnings of new snapshots.
-    pub(crate) fn look_at_snapshots(&mut self) {
-        for (node, last) in std::mem::take(&mut self.judge.saved) {
-            let first = |disk: &Disk| {
-                let mut bytes = vec![0; HEADER_BYTES];
-                let len = disk.promised(&file_name(last))?.read(0, &mut bytes);
-                let mut records = Records::default();
-                records.add(&bytes[..len]);
-                SnapshotHeader::decode(&records.take_record().ok()??).ok()
-            };
-            if let Some(header) = self.arena.with_disk(NodeId(node), first).flatten() {
-                self.judge.check_rare(self.at(NodeId(node)), Fact::Saved(&header));
-            }
+            let Some(members) = present_members_of(cx, node) else { continue };
+            cx.judge.know_members(cx.at(node), &members);
+            self.members.insert(node, members);
         }
     }
 
     /// A change of the place of some nodes: each one gets a vote, only the log, or neither. Half of several nodes stay.
     /// `None` if the operator sees that it would leave the quorum to damaged disks.
-    pub(super) fn drawn_change(&self, leader: NodeId, nodes: &[u64], key: u64) -> Option<Change> {
-        let is_careless = self.plan.engine.careless_operators && mix(key, leader.0, 5, 0, 0).is_multiple_of(CARELESS_ONE_IN);
-        Some(self.draw_change(leader, nodes, key)).filter(|change| is_careless || !self.relies_on_damage(leader, change))
+    pub(super) fn drawn_change(&self, cx: &Context<'_, S>, leader: NodeId, nodes: &[u64], key: u64) -> Option<Change> {
+        let is_careless = cx.plan.engine.careless_operators && mix(key, leader.0, 5, 0, 0).is_multiple_of(CARELESS_ONE_IN);
+        Some(self.draw_change(cx, leader, nodes, key)).filter(|change| is_careless || !self.relies_on_damage(cx, leader, change))
     }
 
     /// The change that gives nodes a certain place. `None` if a witness would join as a learner, for which it has no state machine.
-    pub(super) fn certain_change(&self, leader: NodeId, voters: &[u64], learners: &[u64], without: &[u64]) -> Option<Change> {
+    pub(super) fn certain_change(
+        &self,
+        cx: &Context<'_, S>,
+        leader: NodeId,
+        voters: &[u64],
+        learners: &[u64],
+        without: &[u64],
+    ) -> Option<Change> {
         let mut change = Change::default();
-        (change.witnesses, change.voters) = voters.iter().copied().map(NodeId).partition(|node| self.is_witness(*node));
+        (change.witnesses, change.voters) = voters.iter().copied().map(NodeId).partition(|node| is_witness(cx.plan, *node));
         change.learners.extend(learners.iter().copied().map(NodeId));
         change.gone.extend(without.iter().copied().map(NodeId));
-        let (members, mut witnesses) = (self.members_of(leader), change.learners.iter().filter(|node| self.is_witness(**node)));
+        let (members, mut witnesses) =
+            (self.members_of(cx, leader), change.learners.iter().filter(|node| is_witness(cx.plan, **node)));
         if witnesses.clone().next().is_none() {
             return Some(change);
         }
@@ -105,77 +84,109 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
         witnesses.all(|witness| members.contains(*witness)).then(|| change.clone().only_if(members))
     }
 
-    /// The nodes that lead. Two may do so at once, and each has its own operator.
-    pub(crate) fn leaders(&self) -> Vec<NodeId> {
-        let leads = |node: &NodeId| {
-            let of = |process: &Node<S::Machine>| process.core().is_some_and(|core| matches!(core.role(), Role::Leader(_)));
-            self.arena.with_process(*node, of).unwrap_or(false)
-        };
-        self.arena.node_ids().filter(leads).collect()
-    }
-
     /// The number of orders that a healed node need not answer. A change waits for its voters, and those outside the core may never come.
-    pub(crate) fn orders_that_may_wait(&self, node: NodeId) -> u64 {
+    pub(crate) fn orders_that_may_wait(&self, cx: &Context<'_, S>, node: NodeId) -> u64 {
         let waits = |process: &Node<S::Machine>| match process.core()?.role() {
-            Role::Leader(leader) => Some(leader.plan.as_ref()?.to.voters().iter().any(|voter| !self.core.contains(voter))),
+            Role::Leader(leader) => {
+                Some(leader.plan.as_ref()?.to.voters().iter().any(|voter| !cx.healing().core.contains(voter)))
+            }
             _ => None,
         };
-        if self.state.lost.is_empty() {
-            u64::from(self.arena.with_process(node, waits).flatten() == Some(true))
-        } else {
-            u64::MAX
-        }
+        if self.lost.is_empty() { u64::from(cx.with_process(node, waits).flatten() == Some(true)) } else { u64::MAX }
     }
 
     /// True if a change leaves no quorum of intact disks. No progress could be demanded after it.
-    fn relies_on_damage(&self, leader: NodeId, change: &Change) -> bool {
+    fn relies_on_damage(&self, cx: &Context<'_, S>, leader: NodeId, change: &Change) -> bool {
         let has_no_quorum = |next: Configuration| {
-            let damaged = next.voters().iter().filter(|voter| self.is_damaged(**voter)).count();
+            let damaged = next.voters().iter().filter(|voter| cx.is_damaged(self, **voter)).count();
             damaged * 2 >= next.voters().len()
         };
-        change.apply_to(&self.members_of(leader)).is_ok_and(has_no_quorum)
+        change.apply_to(&self.members_of(cx, leader)).is_ok_and(has_no_quorum)
     }
 
-    fn draw_change(&self, leader: NodeId, nodes: &[u64], key: u64) -> Change {
-        let members = self.members_of(leader);
+    fn draw_change(&self, cx: &Context<'_, S>, leader: NodeId, nodes: &[u64], key: u64) -> Change {
+        let members = self.members_of(cx, leader);
         let mut change = Change::default();
         let is_left_out = |node: &NodeId| nodes.len() > 1 && mix(key, node.0, 1, 0, 0).is_multiple_of(2);
         for node in nodes.iter().copied().map(NodeId).filter(|node| !is_left_out(node)) {
             let (votes, joined) = (members.is_voter(node), members.contains(node));
             match mix(key, node.0, 0, leader.0, 0) % 4 {
-                _ if self.is_witness(node) && !joined => change.witnesses.push(node),
-                _ if self.is_witness(node) => change.gone.push(node),
+                _ if is_witness(cx.plan, node) && !joined => change.witnesses.push(node),
+                _ if is_witness(cx.plan, node) => change.gone.push(node),
                 0 => change.learners.push(node),
                 1 if joined => change.gone.push(node),
                 _ if votes => change.gone.push(node),
                 _ => change.voters.push(node),
             }
         }
-        let named = NodeId(1 + mix(key, 0, 2, 0, 0) % self.plan.nodes);
+        let named = NodeId(1 + mix(key, 0, 2, 0, 0) % cx.plan.nodes);
         if members.contains(named) && !change.gone.contains(&named) {
-            change = self.with_new_address(change, named, mix(key, leader.0, 3, 0, 0));
+            change = with_new_address(cx.plan, change, named, mix(key, leader.0, 3, 0, 0));
         }
-        if self.plan.engine.careless_operators { self.spoil(change, leader, named, mix(key, leader.0, 4, 0, 0)) } else { change }
-    }
-
-    /// Lets a change name another address of a node, if the run has addresses.
-    pub(super) fn with_new_address(&self, change: Change, node: NodeId, draw: u64) -> Change {
-        let address = || settings::name(usize::try_from(node.0 - 1).unwrap_or_default(), draw % 1_000);
-        if self.plan.engine.addresses { change.at(node, address()) } else { change }
+        if cx.plan.engine.careless_operators {
+            self.spoil(cx, change, leader, named, mix(key, leader.0, 4, 0, 0))
+        } else {
+            change
+        }
     }
 
     /// Gives a change a condition that may be outdated, or a mistake that the leader must refuse.
-    fn spoil(&self, change: Change, leader: NodeId, node: NodeId, draw: u64) -> Change {
+    fn spoil(&self, cx: &Context<'_, S>, change: Change, leader: NodeId, node: NodeId, draw: u64) -> Change {
         match draw % 16 {
             0 => change.learner(node).without(node),
             1 => change.at(node, "no port"),
             2 => change.renewed(leader),
             // A member stays of its kind. The order would be valid after a removal of the witness, so it has a condition.
-            3 if self.is_witness(node) && self.members_of(leader).contains(node) => {
-                change.learner(node).only_if(self.members_of(leader))
+            3 if is_witness(cx.plan, node) && self.members_of(cx, leader).contains(node) => {
+                change.learner(node).only_if(self.members_of(cx, leader))
             }
-            3..10 => change.only_if(self.members_of(node)),
-            _ => change.only_if(self.members_of(leader)),
+            3..10 => change.only_if(self.members_of(cx, node)),
+            _ => change.only_if(self.members_of(cx, leader)),
         }
     }
+}
+
+fn first_members(plan: &Plan) -> Configuration {
+    settings::members(plan).expect("a cluster has nodes")
+}
+
+/// True if operators let a node join without a state machine only. It keeps its disk when it leaves, so it never has the state.
+pub(crate) fn is_witness(plan: &Plan, node: NodeId) -> bool {
+    node.0 > settings::replicas(plan)
+}
+
+/// The members that a running node acts by.
+fn present_members_of<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> Option<Configuration> {
+    cx.with_process(node, |process| process.core().map(|core| core.membership().clone())).flatten()
+}
+
+/// Lets the judge look at the beginnings of new snapshots.
+pub(crate) fn look_at_snapshots<S: Subject>(cx: &mut Context<'_, S>) {
+    for (node, last) in std::mem::take(&mut cx.judge.saved) {
+        let first = |disk: &Disk| {
+            let mut bytes = vec![0; HEADER_BYTES];
+            let len = disk.promised(&file_name(last))?.read(0, &mut bytes);
+            let mut records = Records::default();
+            records.add(&bytes[..len]);
+            SnapshotHeader::decode(&records.take_record().ok()??).ok()
+        };
+        if let Some(header) = cx.with_disk(NodeId(node), first).flatten() {
+            cx.judge.check_rare(cx.at(NodeId(node)), Fact::Saved(&header));
+        }
+    }
+}
+
+/// The nodes that lead. Two may do so at once, and each has its own operator.
+pub(crate) fn leaders<S: Subject>(cx: &Context<'_, S>) -> Vec<NodeId> {
+    let leads = |node: &NodeId| {
+        let of = |process: &Node<S::Machine>| process.core().is_some_and(|core| matches!(core.role(), Role::Leader(_)));
+        cx.with_process(*node, of).unwrap_or(false)
+    };
+    cx.node_ids().filter(leads).collect()
+}
+
+/// Lets a change name another address of a node, if the run has addresses.
+pub(super) fn with_new_address(plan: &Plan, change: Change, node: NodeId, draw: u64) -> Change {
+    let address = || settings::name(usize::try_from(node.0 - 1).unwrap_or_default(), draw % 1_000);
+    if plan.engine.addresses { change.at(node, address()) } else { change }
 }

@@ -2,35 +2,33 @@
 //!
 //! Not here: the times and targets of these faults ([`crate::run::faults`]).
 
-mod members;
+pub(super) mod members;
 pub(super) mod orders;
 pub(super) mod renewal;
 pub mod rot;
 pub(super) mod slips;
 mod tail;
 
-use squall_raft::node::Node;
 use squall_raft::types::NodeId;
 
+use super::hooks::EngineHooks;
 use super::subject::Subject;
-use crate::arena::Arena;
 use crate::disk::DiskFault;
-use crate::run::Run;
+use crate::run::context::Context;
 use crate::run::faults::actions::Action;
-use crate::system::Watcher;
 
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+impl<S: Subject> EngineHooks<S> {
     /// Carries out an action if it is one of these faults.
-    pub(super) fn operate(&mut self, action: &Action, observer: &mut Watcher<'_, S>) {
+    pub(super) fn operate(&mut self, cx: &mut Context<'_, S>, action: &Action) {
         match *action {
-            Action::Kill(node) | Action::PowerLoss(node) => self.state.open_orders.crashed(node),
-            Action::Order { fault, to, ref order } => self.order(fault, to, order, observer),
-            Action::Slip { node, fault, ref slip } => self.plan_slip(NodeId(node), fault, slip.clone()),
-            Action::Renew(node) => self.lose(node),
+            Action::Kill(node) | Action::PowerLoss(node) => self.open_orders.crashed(node),
+            Action::Order { fault, to, ref order } => self.order(cx, fault, to, order),
+            Action::Slip { node, fault, ref slip } => self.plan_slip(cx, NodeId(node), fault, slip.clone()),
+            Action::Renew(node) => self.lose(cx, node),
             Action::Rot { node, fault, key, bits, place, outside_atlas } => {
-                if let Some((segment, bytes)) = self.arena.with_disk(NodeId(node), |disk| rot::find(disk, place)).flatten() {
+                if let Some((segment, bytes)) = cx.with_disk(NodeId(node), |disk| rot::find(disk, place)).flatten() {
                     let what = DiskFault::RotIn { key, bits, segment, bytes: (bytes.start, bytes.end), outside_atlas };
-                    self.inflict(node, fault, what, outside_atlas, observer);
+                    cx.inflict(self, NodeId(node), fault, what, outside_atlas);
                 }
             }
             _ => {} // The run carries out the others.

@@ -6,17 +6,16 @@
 
 use squall_raft::core::handover::HandoverError;
 use squall_raft::membership::ChangeError;
-use squall_raft::node::Node;
 use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::types::NodeId;
 
-use crate::arena::Arena;
+use super::members::leaders;
 use crate::entropy::v1::mix;
+use crate::run::context::Context;
 use crate::run::faults::actions::Order;
 use crate::run::subject::Subject;
-use crate::run::{Both, Run};
 use crate::scenario::Mark;
-use crate::world::{ClientId, Observer, RequestHandle};
+use crate::systems::squall::hooks::EngineHooks;
 
 /// The orders that have no answer yet, the oldest one first.
 #[derive(Clone, Debug, Default)]
@@ -71,46 +70,50 @@ const fn is_refusal(reply: &Reply) -> bool {
     }
 }
 
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+impl<S: Subject> EngineHooks<S> {
     /// Gives an order to a node, or to each one that leads.
-    pub(crate) fn order(&mut self, fault: u32, to: Option<u64>, order: &Order, observer: &mut dyn Observer<Node<S::Machine>>) {
-        for node in to.map_or_else(|| self.leaders(), |to| vec![NodeId(to)]) {
-            let Some(request) = self.request_for(node, order) else { continue };
-            if self.judge.sight.cluster.get(node.0).is_some_and(|view| view.up) {
-                let may_be_lost = self.plan.network.loss_ppm > 0;
-                self.state.open_orders.0.push(OpenOrder { fault, node: node.0, request: request.clone(), may_be_lost });
+    pub(crate) fn order(&mut self, cx: &mut Context<'_, S>, fault: u32, to: Option<u64>, order: &Order) {
+        for node in to.map_or_else(|| leaders(cx), |to| vec![NodeId(to)]) {
+            let Some(request) = self.request_for(cx, node, order) else { continue };
+            if cx.judge.sight.cluster.get(node.0).is_some_and(|view| view.up) {
+                let may_be_lost = cx.plan.network.loss_ppm > 0;
+                self.open_orders.0.push(OpenOrder { fault, node: node.0, request: request.clone(), may_be_lost });
             }
-            self.arena.request(ClientId(0), RequestHandle(0), node, request, &mut Both::of(&mut self.judge, observer));
+            cx.request(node, request);
         }
     }
 
     /// The request for an order to a node. `None` if the operator thinks better of it.
-    fn request_for(&self, node: NodeId, order: &Order) -> Option<Request> {
+    fn request_for(&self, cx: &Context<'_, S>, node: NodeId, order: &Order) -> Option<Request> {
         Some(match order {
             Order::Campaign => Request::Campaign,
             Order::Snapshot => Request::Snapshot,
             Order::HandOver(to) => {
                 // A long time limit must not keep clients waiting for longer than a short one.
-                let timeouts = if mix(self.plan.seed, node.0, self.arena.now(), 0, 0).is_multiple_of(2) { 1 } else { 10 };
-                let within_ns = self.plan.engine.election_timeout.high.0.saturating_mul(timeouts);
+                let timeouts = if mix(cx.plan.seed, node.0, cx.now_ns(), 0, 0).is_multiple_of(2) { 1 } else { 10 };
+                let within_ns = cx.plan.engine.election_timeout.high.0.saturating_mul(timeouts);
                 Request::HandOver { to: Some(NodeId(*to)).filter(|to| *to != node), within_ns }
             }
-            Order::Members { nodes, key } => Request::Change(self.drawn_change(node, nodes, *key)?),
-            Order::Change { voters, learners, without } => Request::Change(self.certain_change(node, voters, learners, without)?),
+            Order::Members { nodes, key } => Request::Change(self.drawn_change(cx, node, nodes, *key)?),
+            Order::Change { voters, learners, without } => {
+                Request::Change(self.certain_change(cx, node, voters, learners, without)?)
+            }
         })
     }
 
     /// Notes an answer that has reached the operators.
-    pub(crate) fn order_answered(&mut self, node: NodeId, reply: &Reply) {
-        if let Some((fault, took_effect)) = self.state.open_orders.answered(node.0, reply) {
-            *self.tried.entry(fault).or_default() |= took_effect;
-            self.judge.sight.marks.hit_if(!took_effect, Mark::OrderRefused);
+    pub(crate) fn order_answered(&mut self, cx: &mut Context<'_, S>, node: NodeId, reply: &Reply) {
+        if let Some((fault, took_effect)) = self.open_orders.answered(node.0, reply) {
+            cx.tried(fault, took_effect);
+            cx.judge.sight.marks.hit_if(!took_effect, Mark::OrderRefused);
         }
     }
 
     /// Counts the orders on which a node was still working when its process or the run ended.
-    pub(crate) fn settle_orders(&mut self) {
-        self.tried.extend(self.state.open_orders.0.drain(..).filter(|order| !order.may_be_lost).map(|order| (order.fault, true)));
+    pub(crate) fn settle_orders(&mut self, cx: &mut Context<'_, S>) {
+        for order in self.open_orders.0.drain(..).filter(|order| !order.may_be_lost) {
+            cx.tried(order.fault, true);
+        }
     }
 }
 

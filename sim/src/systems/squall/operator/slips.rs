@@ -20,18 +20,16 @@ use squall_raft::store::names::IDENTITY_NAMES;
 use squall_raft::types::{LogId, NodeId, Peer};
 
 use super::tail::{self, Tail};
-use crate::arena::Arena;
 use crate::disk::{Content, Disk, DiskFault, SlipKind};
 use crate::plan::Plan;
 use crate::run::clique::holds_quorum;
+use crate::run::context::Context;
 use crate::run::faults::actions::Slip;
 use crate::run::subject::Subject;
-use crate::run::{AlarmToken, Both, Phase, Run};
 use crate::scenario::{Mark, Nanos, What};
-use crate::systems::squall::BACKUP_ALARM;
+use crate::systems::squall::hooks::{BACKUP_ALARM, EngineHooks};
 use crate::systems::squall::judge::shadow::ShadowLog;
 use crate::systems::squall::settings;
-use crate::world::Observer;
 
 /// The time between two backups of each folder.
 const BACKUP_EVERY_NS: u64 = 100_000_000;
@@ -103,58 +101,58 @@ impl<M> Slips<M> {
     }
 }
 
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+impl<S: Subject> EngineHooks<S> {
     /// Copies the folder of each healthy node, if the plan needs backups, and plans the next copies.
-    pub(crate) fn back_up(&mut self, observer: &mut dyn Observer<Node<S::Machine>>) {
-        let Some(age_max) = self.state.slips.age_max.filter(|_| self.phase == Phase::Safety) else { return };
-        let now_ns = self.arena.now();
-        for node in (1..=self.plan.nodes).map(NodeId) {
-            let runs = self.judge.sight.cluster.get(node.0).is_some_and(|view| view.running);
-            let Some(folder) = self.folder(node).filter(|_| runs && !self.is_damaged(node)) else { continue };
-            let backups = &mut self.state.slips.of(node).backups;
+    pub(crate) fn back_up(&mut self, cx: &mut Context<'_, S>) {
+        let Some(age_max) = self.slips.age_max.filter(|_| cx.is_in_safety_phase()) else { return };
+        let now_ns = cx.now_ns();
+        for node in (1..=cx.plan.nodes).map(NodeId) {
+            let runs = cx.judge.sight.cluster.get(node.0).is_some_and(|view| view.running);
+            let Some(folder) = self.folder(cx, node).filter(|_| runs && !cx.is_damaged(self, node)) else { continue };
+            let backups = &mut self.slips.of(node).backups;
             backups.push_back((now_ns, folder));
             while backups.get(1).is_some_and(|(at_ns, _)| at_ns + age_max.0 <= now_ns) {
                 backups.pop_front();
             }
         }
-        self.wake(now_ns + BACKUP_EVERY_NS, AlarmToken::OfSystem { kind: BACKUP_ALARM, number: 0 }, observer);
+        cx.wake(now_ns + BACKUP_EVERY_NS, BACKUP_ALARM, 0);
     }
 
-    fn folder(&self, node: NodeId) -> Option<Folder<S::Machine>> {
-        let persisted = |process: &Node<S::Machine>| self.system.after_crash(process.applier()?.machine());
-        let running = self.plan.engine.database.then(|| self.arena.with_process(node, persisted)).flatten().flatten();
+    fn folder(&self, cx: &Context<'_, S>, node: NodeId) -> Option<Folder<S::Machine>> {
+        let persisted = |process: &Node<S::Machine>| self.subject.after_crash(process.applier()?.machine());
+        let running = cx.plan.engine.database.then(|| cx.with_process(node, persisted)).flatten().flatten();
         Some(Folder {
-            disk: self.arena.with_disk(node, Disk::with_room)?,
-            database: running.or_else(|| self.state.databases.get(&node).cloned()),
-            shadow: self.judge.nodes.shadow(node.0)?.clone(),
-            members: self.members_of(node),
+            disk: cx.with_disk(node, Disk::with_room)?,
+            database: running.or_else(|| self.databases.get(&node).cloned()),
+            shadow: cx.judge.nodes.shadow(node.0)?.clone(),
+            members: self.members_of(cx, node),
         })
     }
 
     /// Notes a slip for the next start of a node. Its backup is the newest one that is old enough, or else the oldest one.
-    pub(crate) fn plan_slip(&mut self, node: NodeId, fault: u32, slip: Slip) {
-        let now_ns = self.arena.now();
+    pub(crate) fn plan_slip(&mut self, cx: &mut Context<'_, S>, node: NodeId, fault: u32, slip: Slip) {
+        let now_ns = cx.now_ns();
         let backup = match slip {
-            Slip::Backup(Nanos(0)) => self.folder(node),
+            Slip::Backup(Nanos(0)) => self.folder(cx, node),
             Slip::Backup(age) | Slip::Clone(age) => {
-                let backups = &self.state.slips.of(node).backups;
+                let backups = &self.slips.of(node).backups;
                 let is_old_enough = |(at_ns, _): &&(u64, _)| at_ns + age.0 <= now_ns;
                 backups.iter().rfind(is_old_enough).or(backups.front()).map(|(_, folder)| folder.clone())
             }
             Slip::LostTail | Slip::EmptyFolder | Slip::Original | Slip::FirstMembers(_) => None,
         };
-        self.state.slips.of(node).waiting.push(Waiting { fault, slip, backup });
+        self.slips.of(node).waiting.push(Waiting { fault, slip, backup });
     }
 
     /// True if a slip has left a node without data that it has promised.
-    pub(crate) fn has_slipped(&self, node: NodeId) -> bool {
-        let misses = |slips: &NodeSlips<S::Machine>| slips.missed > 0 && self.last_on_disk(node) < slips.missed;
-        self.state.slips.impostors.contains(&node.0) || self.state.slips.nodes.get(&node.0).is_some_and(misses)
+    pub(crate) fn has_slipped(&self, cx: &Context<'_, S>, node: NodeId) -> bool {
+        let misses = |slips: &NodeSlips<S::Machine>| slips.missed > 0 && last_on_disk(cx, node) < slips.missed;
+        self.slips.impostors.contains(&node.0) || self.slips.nodes.get(&node.0).is_some_and(misses)
     }
 
     /// True if an operator has given a node other first members.
     pub(crate) fn has_edited_members(&self, node: NodeId) -> bool {
-        self.state.slips.nodes.get(&node.0).is_some_and(|slips| slips.is_edited)
+        self.slips.nodes.get(&node.0).is_some_and(|slips| slips.is_edited)
     }
 
     /// Returns whether a disk fault may hit a node beside its slips, and notes it. A node that can read neither of its identity
@@ -162,194 +160,194 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     pub(crate) fn admit_beside_slips(&mut self, node: NodeId, fault: &DiskFault) -> bool {
         let hides_files = matches!(fault, DiskFault::Misdirect { .. } | DiskFault::Rot { .. })
             || matches!(fault, DiskFault::Errors { on, .. } if on.read);
-        let Slips { nodes, impostors, .. } = &self.state.slips;
+        let Slips { nodes, impostors, .. } = &self.slips;
         let is_refused_clone = |other: &u64| *other != node.0 && nodes.get(other).is_some_and(|slips| slips.original.is_some());
         if hides_files && impostors.iter().any(is_refused_clone) {
             return false;
         }
-        let slips = self.state.slips.of(node);
+        let slips = self.slips.of(node);
         slips.may_forget |= hides_files && !slips.is_edited;
         !(hides_files && slips.is_edited)
     }
 
-    fn entries_on_disk(&self, node: NodeId) -> Vec<LogId> {
-        self.arena.with_disk(node, tail::entries).unwrap_or_default()
-    }
-
-    fn last_on_disk(&self, node: NodeId) -> u64 {
-        self.entries_on_disk(node).last().map_or(0, |last| last.index.0)
-    }
-
     /// Carries out the slips of a node that is about to start. The settings come last, because their danger depends on the folder.
-    pub(crate) fn slip(&mut self, node: NodeId, observer: &mut dyn Observer<Node<S::Machine>>) {
-        let mut waiting = std::mem::take(&mut self.state.slips.of(node).waiting);
+    pub(crate) fn slip(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
+        let mut waiting = std::mem::take(&mut self.slips.of(node).waiting);
         waiting.sort_by_key(|waiting| matches!(waiting.slip, Slip::FirstMembers(_)));
         for Waiting { fault, slip, backup } in waiting {
-            let is_free = self.plan.faults.get(fault as usize).is_some_and(|fault| fault.outside_atlas);
+            let is_free = cx.plan.faults.get(fault as usize).is_some_and(|fault| fault.outside_atlas);
             let (kind, happened) = match slip {
-                Slip::LostTail => (SlipKind::LostTail, self.lose_tail(node, is_free)),
-                Slip::Backup(_) => (SlipKind::Backup, backup.map(|backup| self.impose(node, backup, is_free))),
-                Slip::EmptyFolder => (SlipKind::EmptyFolder, Some(self.empty_folder(node, is_free, observer))),
-                Slip::Clone(age) => (SlipKind::Clone, self.start_clone(node, fault, backup.filter(|_| age.0 > 0), is_free)),
-                Slip::Original => (SlipKind::Original, self.bring_original_back(node, fault, is_free)),
-                Slip::FirstMembers(voters) => (SlipKind::FirstMembers, self.edit_members(node, &voters, is_free, observer)),
+                Slip::LostTail => (SlipKind::LostTail, self.lose_tail(cx, node, is_free)),
+                Slip::Backup(_) => (SlipKind::Backup, backup.map(|backup| self.impose(cx, node, backup, is_free))),
+                Slip::EmptyFolder => (SlipKind::EmptyFolder, Some(self.empty_folder(cx, node, is_free))),
+                Slip::Clone(age) => (SlipKind::Clone, self.start_clone(cx, node, fault, backup.filter(|_| age.0 > 0), is_free)),
+                Slip::Original => (SlipKind::Original, self.bring_original_back(cx, node, fault, is_free)),
+                Slip::FirstMembers(voters) => (SlipKind::FirstMembers, self.edit_members(cx, node, &voters, is_free)),
             };
             if let Some(happened) = happened {
-                self.arena.inflict(node, fault, DiskFault::Slip(kind), happened, &mut Both::of(&mut self.judge, observer));
-                *self.tried.entry(fault).or_default() |= happened;
+                cx.slipped(node, fault, kind, happened);
             }
         }
     }
 
     /// Gives a node its own settings back, for its next start.
-    pub(crate) fn correct_settings(&mut self, node: NodeId, observer: &mut dyn Observer<Node<S::Machine>>) {
-        if std::mem::take(&mut self.state.slips.of(node).is_edited) {
-            let first = self.state.configs[&node].membership.clone();
-            self.arena.reconfigure(node, |config| config.raft.membership = first, &mut Both::of(&mut self.judge, observer));
+    pub(crate) fn correct_settings(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
+        if std::mem::take(&mut self.slips.of(node).is_edited) {
+            let first = self.configs[&node].membership.clone();
+            cx.reconfigure(node, |config| config.raft.membership = first);
         }
     }
 
     /// Forgets the slips and the backups of a node that begins a new incarnation.
-    pub(crate) fn forget_slips(&mut self, node: NodeId, observer: &mut dyn Observer<Node<S::Machine>>) {
-        self.correct_settings(node, observer);
-        self.state.slips.nodes.remove(&node.0);
-        self.state.slips.impostors.remove(&node.0);
+    pub(crate) fn forget_slips(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
+        self.correct_settings(cx, node);
+        self.slips.nodes.remove(&node.0);
+        self.slips.impostors.remove(&node.0);
     }
 
     /// Returns whether the atlas allows the loss. `None` if there is no batch to lose. The next functions answer likewise.
-    fn lose_tail(&mut self, node: NodeId, is_free: bool) -> Option<bool> {
-        let folder = self.folder(node)?;
+    fn lose_tail(&mut self, cx: &mut Context<'_, S>, node: NodeId, is_free: bool) -> Option<bool> {
+        let folder = self.folder(cx, node)?;
         let tail = Tail::of(&folder.disk).filter(Tail::is_last_write)?;
         // Two losses without a write in between would take two batches.
-        let is_single = tail.number() >= self.state.slips.of(node).lost_batch && !self.is_damaged(node);
+        let is_single = tail.number() >= self.slips.of(node).lost_batch && !cx.is_damaged(self, node);
         let last = tail.last_of_plain_entries().filter(|_| is_single);
-        let is_held = last.is_some_and(|last| self.others_hold(node, last));
-        let is_noticed = last.is_some_and(|last| self.others_remember(node, |(_, committed)| committed >= last));
-        if !(is_held || is_noticed && self.survives_damage(node) || is_free) {
+        let is_held = last.is_some_and(|last| self.others_hold(cx, node, last));
+        let is_noticed = last.is_some_and(|last| self.others_remember(cx, node, |(_, committed)| committed >= last));
+        if !(is_held || is_noticed && self.survives_damage(cx, node) || is_free) {
             return Some(false);
         }
-        self.put_folder(node, Folder { disk: tail.removed_from(&folder.disk)?, ..folder }, false);
-        let slips = self.state.slips.of(node);
+        self.put_folder(cx, node, Folder { disk: tail.removed_from(&folder.disk)?, ..folder }, false);
+        let slips = self.slips.of(node);
         (slips.lost_batch, slips.missed) = (tail.number(), last.filter(|_| !is_held).map_or(0, |last| last.index.0));
-        self.judge.sight.marks.hit(Mark::TailLost);
+        cx.judge.sight.marks.hit(Mark::TailLost);
         Some(true)
     }
 
     /// True if the intact disks of other nodes are a quorum that has an entry.
-    fn others_hold(&self, node: NodeId, entry: LogId) -> bool {
-        let holds = |other: &NodeId| !self.is_damaged(*other) && self.entries_on_disk(*other).contains(&entry);
-        let holders: Vec<NodeId> = self.arena.node_ids().filter(|other| *other != node).filter(holds).collect();
-        self.configurations().iter().all(|members| holds_quorum(members, &holders))
+    fn others_hold(&self, cx: &Context<'_, S>, node: NodeId, entry: LogId) -> bool {
+        let holds = |other: &NodeId| !cx.is_damaged(self, *other) && entries_on_disk(cx, *other).contains(&entry);
+        let holders: Vec<NodeId> = cx.node_ids().filter(|other| *other != node).filter(holds).collect();
+        self.configurations(cx).iter().all(|members| holds_quorum(members, &holders))
     }
 
     /// True if every other node has such a memory of a member on an intact disk: its batches, and its last committed entry.
-    fn others_remember(&self, node: NodeId, suffices: impl Fn((u64, LogId)) -> bool) -> bool {
+    fn others_remember(&self, cx: &Context<'_, S>, node: NodeId, suffices: impl Fn((u64, LogId)) -> bool) -> bool {
         let remembers = |other: NodeId| {
-            let members = self.members_of(other);
+            let members = self.members_of(cx, other);
             let member = Peer { node, incarnation: members.incarnation(node) };
-            let known = self.arena.with_disk(other, |disk| remembered(&identity_files(disk), member)).flatten();
+            let known = cx.with_disk(other, |disk| remembered(&identity_files(disk), member)).flatten();
             members.contains(node)
-                && !self.is_damaged(other)
-                && !self.may_run_older_release(other)
+                && !cx.is_damaged(self, other)
+                && !self.may_run_older_release(cx.plan, other)
                 && known.is_some_and(&suffices)
         };
-        !self.may_run_older_release(node) && self.arena.node_ids().filter(|other| *other != node).all(remembers)
+        !self.may_run_older_release(cx.plan, node) && cx.node_ids().filter(|other| *other != node).all(remembers)
     }
 
     /// Members of older releases neither greet nor judge greetings.
-    pub(crate) fn may_run_older_release(&self, node: NodeId) -> bool {
-        A::HAS_CLUSTER_CLIENT && node.0 <= self.plan.engine.older_nodes
+    pub(crate) fn may_run_older_release(&self, plan: &Plan, node: NodeId) -> bool {
+        self.abilities.has_driver && node.0 <= plan.engine.older_nodes
     }
 
-    fn survives_damage(&self, node: NodeId) -> bool {
-        self.allows(node.0, &DiskFault::Wipe, false)
+    fn survives_damage(&self, cx: &Context<'_, S>, node: NodeId) -> bool {
+        cx.atlas_allows(self, node, &DiskFault::Wipe)
     }
 
     /// Lets a node start with a folder that lacks what it has promised.
-    fn impose(&mut self, node: NodeId, mut folder: Folder<S::Machine>, is_free: bool) -> bool {
+    fn impose(&mut self, cx: &mut Context<'_, S>, node: NodeId, mut folder: Folder<S::Machine>, is_free: bool) -> bool {
         folder.disk.lose_unsynced();
         let batches = Tail::of(&folder.disk).map_or(0, |tail| tail.number());
-        let is_noticed = self.others_remember(node, |(known, _)| known > batches + 1);
+        let is_noticed = self.others_remember(cx, node, |(known, _)| known > batches + 1);
         // A folder without entries takes its members from the settings, and edited ones may make the node a quorum.
         let may_be_quorum = holds_quorum(&folder.members, &[node]) || self.has_edited_members(node);
-        let is_allowed = is_free || is_noticed && !may_be_quorum && self.survives_damage(node);
+        let is_allowed = is_free || is_noticed && !may_be_quorum && self.survives_damage(cx, node);
         if is_allowed {
-            self.put_folder(node, folder, true);
+            self.put_folder(cx, node, folder, true);
         }
         is_allowed
     }
 
-    fn empty_folder(&mut self, node: NodeId, is_free: bool, observer: &mut dyn Observer<Node<S::Machine>>) -> bool {
-        let members = settings::members(&self.plan).expect("a cluster has nodes");
+    fn empty_folder(&mut self, cx: &mut Context<'_, S>, node: NodeId, is_free: bool) -> bool {
+        let members = settings::members(cx.plan).expect("a cluster has nodes");
         let empty = Folder { disk: Disk::default(), database: None, shadow: ShadowLog::new(node.0), members };
-        let is_allowed = self.impose(node, empty, is_free);
+        let is_allowed = self.impose(cx, node, empty, is_free);
         if is_allowed {
-            self.lose_database(node);
-            self.forget_starts(node);
-            self.arena.reconfigure(node, |config| config.raft.initialize = true, &mut Both::of(&mut self.judge, observer));
+            self.lose_database(cx.plan, node);
+            self.forget_starts(cx, node);
+            cx.reconfigure(node, |config| config.raft.initialize = true);
         }
         is_allowed
     }
 
     /// A clone without a backup has all that the original has, so nothing is wrong until that one is back.
-    fn start_clone(&mut self, node: NodeId, fault: u32, backup: Option<Folder<S::Machine>>, is_free: bool) -> Option<bool> {
-        if self.is_damaged(node) || self.state.slips.of(node).original.is_some() {
+    fn start_clone(
+        &mut self,
+        cx: &mut Context<'_, S>,
+        node: NodeId,
+        fault: u32,
+        backup: Option<Folder<S::Machine>>,
+        is_free: bool,
+    ) -> Option<bool> {
+        if cx.is_damaged(self, node) || self.slips.of(node).original.is_some() {
             return Some(false);
         }
-        let original = self.folder(node)?;
+        let original = self.folder(cx, node)?;
         // A node that has forgotten the member accepts the clone, and then refuses the original for ever.
-        let may_mislead = !is_free && self.state.slips.nodes.iter().any(|(other, slips)| *other != node.0 && slips.may_forget);
-        let is_allowed = backup.map(|backup| !may_mislead && self.impose(node, backup, is_free));
-        self.state.slips.of(node).original = (is_allowed != Some(false)).then_some((fault, original));
+        let may_mislead = !is_free && self.slips.nodes.iter().any(|(other, slips)| *other != node.0 && slips.may_forget);
+        let is_allowed = backup.map(|backup| !may_mislead && self.impose(cx, node, backup, is_free));
+        self.slips.of(node).original = (is_allowed != Some(false)).then_some((fault, original));
         is_allowed
     }
 
     /// If the clone has been the member meanwhile, the original is the impostor.
-    fn bring_original_back(&mut self, node: NodeId, fault: u32, is_free: bool) -> Option<bool> {
-        let (_, original) = self.state.slips.of(node).original.take_if(|(of, _)| *of == fault)?;
-        let was_refused = matches!(self.plan.faults.get(fault as usize)?.what, What::CloneMachine { age, .. } if age.low.0 > 0);
+    fn bring_original_back(&mut self, cx: &mut Context<'_, S>, node: NodeId, fault: u32, is_free: bool) -> Option<bool> {
+        let (_, original) = self.slips.of(node).original.take_if(|(of, _)| *of == fault)?;
+        let was_refused = matches!(cx.plan.faults.get(fault as usize)?.what, What::CloneMachine { age, .. } if age.low.0 > 0);
         // Nobody refuses a node that is no member. If it has joined again since, the clone has become the member.
         let has_joined =
-            self.configurations().iter().any(|members| members.incarnation(node) > original.members.incarnation(node));
-        if was_refused && !has_joined && self.state.slips.impostors.contains(&node.0) {
-            self.put_folder(node, original, false);
+            self.configurations(cx).iter().any(|members| members.incarnation(node) > original.members.incarnation(node));
+        if was_refused && !has_joined && self.slips.impostors.contains(&node.0) {
+            self.put_folder(cx, node, original, false);
             return Some(true);
         }
-        Some(self.impose(node, original, is_free))
+        Some(self.impose(cx, node, original, is_free))
     }
 
-    fn edit_members(
-        &mut self,
-        node: NodeId,
-        voters: &[u64],
-        is_free: bool,
-        observer: &mut dyn Observer<Node<S::Machine>>,
-    ) -> Option<bool> {
+    fn edit_members(&mut self, cx: &mut Context<'_, S>, node: NodeId, voters: &[u64], is_free: bool) -> Option<bool> {
         let first = Configuration::of_voters(voters.iter().copied().map(NodeId)).ok()?;
-        let is_allowed = if self.state.slips.impostors.contains(&node.0) {
+        let is_allowed = if self.slips.impostors.contains(&node.0) {
             !holds_quorum(&first, &[node])
         } else {
-            !self.is_damaged(node) && self.last_on_disk(node) > 0 && !self.state.slips.of(node).may_forget
+            !cx.is_damaged(self, node) && last_on_disk(cx, node) > 0 && !self.slips.of(node).may_forget
         };
         if is_allowed || is_free {
-            self.arena.reconfigure(node, |config| config.raft.membership = first, &mut Both::of(&mut self.judge, observer));
-            self.state.slips.of(node).is_edited = true;
-            self.judge.sight.marks.hit(Mark::FirstMembersEdited);
+            cx.reconfigure(node, |config| config.raft.membership = first);
+            self.slips.of(node).is_edited = true;
+            cx.judge.sight.marks.hit(Mark::FirstMembersEdited);
         }
         Some(is_allowed || is_free)
     }
 
-    fn put_folder(&mut self, node: NodeId, folder: Folder<S::Machine>, is_impostor: bool) {
+    fn put_folder(&mut self, cx: &mut Context<'_, S>, node: NodeId, folder: Folder<S::Machine>, is_impostor: bool) {
         let Folder { disk, database, shadow, .. } = folder;
-        self.judge.went_back(self.at(node), shadow, &disk, is_impostor);
-        self.arena.put_folder(node, disk);
-        self.state.databases.extend(database.map(|database| (node, database)));
+        cx.judge.went_back(cx.at(node), shadow, &disk, is_impostor);
+        cx.put_folder(node, disk);
+        self.databases.extend(database.map(|database| (node, database)));
         if is_impostor {
-            self.state.slips.impostors.insert(node.0);
+            self.slips.impostors.insert(node.0);
         } else {
-            self.state.slips.impostors.remove(&node.0);
+            self.slips.impostors.remove(&node.0);
         }
     }
+}
+
+fn entries_on_disk<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> Vec<LogId> {
+    cx.with_disk(node, tail::entries).unwrap_or_default()
+}
+
+fn last_on_disk<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> u64 {
+    entries_on_disk(cx, node).last().map_or(0, |last| last.index.0)
 }
 
 /// The promised content of the files in which a node remembers the other members.

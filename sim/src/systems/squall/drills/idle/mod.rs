@@ -20,11 +20,12 @@ use squall_raft::process::{DiskOp, DiskReply, Effect, Effects, Input, Process as
 use squall_raft::store::names::Owner;
 use squall_raft::types::{LocalTime, NodeId};
 
-use crate::arena::Arena;
 use crate::plan::Plan;
+use crate::run::context::Context;
 use crate::run::subject::KvSubject;
 use crate::run::{Options, Run};
 use crate::scenario::Scenario;
+use crate::systems::squall::hooks::EngineHooks;
 
 /// The most inputs until the copies are at rest again.
 const INPUTS_MAX: u32 = 100_000;
@@ -52,8 +53,9 @@ fn idle_clusters_of_many_shapes_do_no_needless_work_and_carry_out_orders() {
         while !run.is_over() {
             run.step(&mut ());
         }
-        let Some(copies) = copies(&run) else { continue };
-        let query = if let Request::Query { query } = run.last_request() { Some(query) } else { None };
+        let Some(copies) = run.ask(copies) else { continue };
+        let query =
+            if let Request::Query { query } = run.ask(|hooks, cx| hooks.last_request(cx.plan)) { Some(query) } else { None };
         assert_eq!(copies.judge(query), Ok(()), "seed {seed}");
         judged += 1;
     }
@@ -61,13 +63,13 @@ fn idle_clusters_of_many_shapes_do_no_needless_work_and_carry_out_orders() {
 }
 
 /// Copies the members at the end of a run. `None` if greetings are on their way, which the copies would lack.
-fn copies(run: &Run<KvSubject>) -> Option<Copies<impl StateMachine + use<>>> {
-    let (engine, leader) = (&run.plan.engine, NodeId(run.state.tenure?.leader));
+fn copies(hooks: &EngineHooks<KvSubject>, cx: &Context<'_, KvSubject>) -> Option<Copies<impl StateMachine + use<>>> {
+    let (engine, leader) = (&cx.plan.engine, NodeId(hooks.tenure?.leader));
     let copy = |node: NodeId| {
-        let copy = (run.arena.with_process(node, Node::clone)?, run.arena.local_now(node)?);
-        (!run.judge.nodes.admissions.is_unheard(node.0)).then_some((node, copy))
+        let copy = (cx.with_process(node, Node::clone)?, cx.local_now(node)?);
+        (!cx.judge.nodes.admissions.is_unheard(node.0)).then_some((node, copy))
     };
-    let nodes = run.members_of(leader).members().into_iter().chain([leader]).map(copy).collect::<Option<_>>()?;
+    let nodes = hooks.members_of(cx, leader).members().into_iter().chain([leader]).map(copy).collect::<Option<_>>()?;
     Some(Copies { leader, nodes, heartbeat_ns: engine.heartbeat.0, timeout_ns: engine.election_timeout.high.0 })
 }
 

@@ -9,10 +9,10 @@
 use squall_raft::node::{Node, Work};
 use squall_raft::types::{LogId, NodeId};
 
-use crate::arena::Arena;
-use crate::run::Run;
 use crate::run::clique::holds_quorum;
+use crate::run::context::Context;
 use crate::run::subject::Subject;
+use crate::systems::squall::hooks::EngineHooks;
 
 /// The entries and the bytes that wait for a node.
 #[derive(Clone, Copy, Debug, Default)]
@@ -23,16 +23,16 @@ pub(super) struct Backlog {
     snapshot: LogId,
 }
 
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+impl<S: Subject> EngineHooks<S> {
     /// Adds the new writes to the backlogs, and takes off what each node could get in a span of time.
-    pub(super) fn work_off_backlogs(&mut self, new: (u64, u64), span_ns: u64) {
-        let leader = self.judge.sight.cluster.leader().map(NodeId);
-        let members = leader.filter(|_| self.judge.nodes.has_regrouped).map(|leader| self.members_of(leader));
-        let snapshots = leader.and_then(|leader| self.arena.with_process(leader, Node::snapshots_under_way)).unwrap_or_default();
-        for node in (1..=self.plan.nodes).map(NodeId) {
-            let is_fed = members.as_ref().is_none_or(|members| members.contains(node)) && self.is_healthy(node);
-            let (entries, bytes) = if is_fed { self.capacity(leader, node, span_ns / 2) } else { (0, 0) };
-            let backlog = self.state.outages.backlogs.entry(node).or_default();
+    pub(super) fn work_off_backlogs(&mut self, cx: &mut Context<'_, S>, new: (u64, u64), span_ns: u64) {
+        let leader = cx.judge.sight.cluster.leader().map(NodeId);
+        let members = leader.filter(|_| cx.judge.nodes.has_regrouped).map(|leader| self.members_of(cx, leader));
+        let snapshots = leader.and_then(|leader| cx.with_process(leader, Node::snapshots_under_way)).unwrap_or_default();
+        for node in (1..=cx.plan.nodes).map(NodeId) {
+            let is_fed = members.as_ref().is_none_or(|members| members.contains(node)) && self.is_healthy(cx, node);
+            let (entries, bytes) = if is_fed { self.capacity(cx, leader, node, span_ns / 2) } else { (0, 0) };
+            let backlog = self.outages.backlogs.entry(node).or_default();
             if let Some(sent) = snapshots.iter().find(|it| it.work == Work::Sending { to: node } && it.last != backlog.snapshot) {
                 (backlog.snapshot, backlog.bytes) = (sent.last, backlog.bytes + sent.total_bytes.unwrap_or(0));
             }
@@ -42,30 +42,31 @@ impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
     }
 
     /// The entries and the bytes that a node can get in a span of time. Without a leader, the narrowest link of a healthy node counts.
-    fn capacity(&self, leader: Option<NodeId>, to: NodeId, span_ns: u64) -> (u64, u64) {
+    fn capacity(&self, cx: &Context<'_, S>, leader: Option<NodeId>, to: NodeId, span_ns: u64) -> (u64, u64) {
         if leader == Some(to) {
             return (u64::MAX, u64::MAX);
         }
-        let is_sender = |from: &NodeId| *from != to && leader.map_or_else(|| self.is_healthy(*from), |leader| leader == *from);
-        let senders = (1..=self.plan.nodes).map(NodeId).filter(is_sender).filter(|from| self.is_healthy_link(*from, to));
-        senders.map(|from| self.capacity_of_link(from, to, span_ns)).min().unwrap_or_default()
-    }
-
-    fn capacity_of_link(&self, from: NodeId, to: NodeId, span_ns: u64) -> (u64, u64) {
-        let (limits, latency_ns) = (&self.plan.engine.limits, self.faults.link_weather(from.0, to.0).latency.high.0);
-        let round_trip_ns = latency_ns.saturating_mul(2).saturating_add(self.plan.disk.fsync.high.0).max(1);
-        let in_span = |amount: u64, each_ns: u64| amount.saturating_mul(span_ns).div_ceil(each_ns);
-        let entries = limits.inflight_appends_max.saturating_mul(limits.append_entries_max);
-        let bytes = limits.inflight_appends_max.saturating_mul(limits.append_bytes_max).min(limits.inflight_bytes_max);
-        let passed = self.faults.link_faults(from.0, to.0).bytes_per_second.map_or(u64::MAX, |rate| in_span(rate, 1_000_000_000));
-        (in_span(entries, round_trip_ns), in_span(bytes, round_trip_ns).min(passed))
+        let is_sender =
+            |from: &NodeId| *from != to && leader.map_or_else(|| self.is_healthy(cx, *from), |leader| leader == *from);
+        let senders = (1..=cx.plan.nodes).map(NodeId).filter(is_sender).filter(|from| self.is_healthy_link(cx, *from, to));
+        senders.map(|from| capacity_of_link(cx, from, to, span_ns)).min().unwrap_or_default()
     }
 
     /// Returns whether those of some nodes that should have caught up are a quorum.
-    pub(super) fn can_go_on_without_backlog(&self, nodes: &[NodeId]) -> bool {
-        let backlogs = &self.state.outages.backlogs;
+    pub(super) fn can_go_on_without_backlog(&self, cx: &Context<'_, S>, nodes: &[NodeId]) -> bool {
+        let backlogs = &self.outages.backlogs;
         let has_none = |node: &NodeId| backlogs.get(node).is_some_and(|it| it.entries == 0 && it.bytes == 0);
         let ready: Vec<NodeId> = nodes.iter().copied().filter(has_none).collect();
-        self.configurations().iter().all(|members| holds_quorum(members, &ready))
+        self.configurations(cx).iter().all(|members| holds_quorum(members, &ready))
     }
+}
+
+fn capacity_of_link<S: Subject>(cx: &Context<'_, S>, from: NodeId, to: NodeId, span_ns: u64) -> (u64, u64) {
+    let (limits, latency_ns) = (&cx.plan.engine.limits, cx.faults().link_weather(from.0, to.0).latency.high.0);
+    let round_trip_ns = latency_ns.saturating_mul(2).saturating_add(cx.plan.disk.fsync.high.0).max(1);
+    let in_span = |amount: u64, each_ns: u64| amount.saturating_mul(span_ns).div_ceil(each_ns);
+    let entries = limits.inflight_appends_max.saturating_mul(limits.append_entries_max);
+    let bytes = limits.inflight_appends_max.saturating_mul(limits.append_bytes_max).min(limits.inflight_bytes_max);
+    let passed = cx.faults().link_faults(from.0, to.0).bytes_per_second.map_or(u64::MAX, |rate| in_span(rate, 1_000_000_000));
+    (in_span(entries, round_trip_ns), in_span(bytes, round_trip_ns).min(passed))
 }

@@ -3,67 +3,64 @@
 //! Its nodes run, no fault holds them back, and their disks are intact. All links between them work in both directions, lose few
 //! messages, and are fast enough for elections. A narrow link counts as working. Not here: the time to catch up ([`super::backlog`]).
 
-use squall_raft::node::Node;
 use squall_raft::observation::RoleKind;
 use squall_raft::types::NodeId;
 
-use crate::arena::Arena;
-use crate::plan::Network;
-use crate::run::Run;
+use crate::plan::{Network, Plan};
 use crate::run::clique;
+use crate::run::context::Context;
 use crate::run::subject::Subject;
-use crate::systems::squall::liveness::demands;
+use crate::systems::squall::hooks::EngineHooks;
 
 /// The most messages per million that a healthy link loses, and the most that it holds back.
 const MISHAPS_PPM_MAX: u32 = 50_000;
 
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+impl<S: Subject> EngineHooks<S> {
     /// The largest healthy quorum among some nodes, with the leader if possible. `None` if there is none, or if another node may
     /// keep it from serving.
-    pub(super) fn healthy_quorum(&self, is_meant: impl Fn(NodeId) -> bool) -> Option<Vec<NodeId>> {
-        let configurations = self.configurations();
-        let are_linked = |one, other| self.is_healthy_link(one, other) && self.is_healthy_link(other, one);
+    pub(super) fn healthy_quorum(&self, cx: &Context<'_, S>, is_meant: impl Fn(NodeId) -> bool) -> Option<Vec<NodeId>> {
+        let configurations = self.configurations(cx);
+        let are_linked = |one, other| self.is_healthy_link(cx, one, other) && self.is_healthy_link(cx, other, one);
         let around = |leader: Option<NodeId>| {
             let fits =
-                |node| is_meant(node) && self.is_healthy(node) && leader.is_none_or(|it| it == node || are_linked(it, node));
+                |node| is_meant(node) && self.is_healthy(cx, node) && leader.is_none_or(|it| it == node || are_linked(it, node));
             clique::core(&configurations, fits, are_linked)
         };
-        let leader = self.judge.sight.cluster.leader().map(NodeId);
+        let leader = cx.judge.sight.cluster.leader().map(NodeId);
         let quorum = leader.and_then(|_| around(leader)).or_else(|| around(None))?;
-        let is_disturbed = self.arena.node_ids().any(|node| !quorum.contains(&node) && self.may_disturb(node, &quorum));
-        (self.can_serve(&quorum) && !is_disturbed).then_some(quorum)
+        let is_disturbed = cx.node_ids().any(|node| !quorum.contains(&node) && self.may_disturb(cx, node, &quorum));
+        (self.can_serve(cx, &quorum) && !is_disturbed).then_some(quorum)
     }
 
-    pub(super) fn is_healthy(&self, node: NodeId) -> bool {
-        self.judge.sight.cluster.get(node.0).is_some_and(|view| view.running && !view.paused) && self.is_well(node)
+    pub(super) fn is_healthy(&self, cx: &Context<'_, S>, node: NodeId) -> bool {
+        cx.judge.sight.cluster.get(node.0).is_some_and(|view| view.running && !view.paused) && cx.is_well(self, node)
     }
 
     /// Returns whether a directed link is healthy. A scenario that states a bound does so for its own weather.
-    pub(super) fn is_healthy_link(&self, from: NodeId, to: NodeId) -> bool {
-        let (weather, faults) = (self.faults.link_weather(from.0, to.0), self.faults.link_faults(from.0, to.0));
-        let is_fair = self.allows_elections(&weather) || self.state.outages.is_stated && weather == self.plan.network;
-        self.faults.are_linked(from.0, to.0) && faults.kinds.is_empty() && faults.garble_ppm == 0 && is_fair
-    }
-
-    /// Returns whether most elections succeed in this weather. A vote must take far less time than the timeouts differ.
-    fn allows_elections(&self, weather: &Network) -> bool {
-        let (timeout, disk) = (self.plan.engine.election_timeout, self.plan.disk);
-        let vote_ns =
-            weather.latency.high.0.saturating_add(disk.fsync.high.0).saturating_add(disk.write.high.0).saturating_mul(2);
-        let is_fast = vote_ns <= timeout.low.0.min(timeout.high.0 - timeout.low.0) / 2;
-        let has_fast_disks = disk.slow_ppm == 0 || disk.slow_ppm <= MISHAPS_PPM_MAX && disk.slow.high <= timeout.high;
-        is_fast && has_fast_disks && weather.loss_ppm.max(weather.reorder_ppm) <= MISHAPS_PPM_MAX
+    pub(super) fn is_healthy_link(&self, cx: &Context<'_, S>, from: NodeId, to: NodeId) -> bool {
+        let (weather, faults) = (cx.faults().link_weather(from.0, to.0), cx.faults().link_faults(from.0, to.0));
+        let is_fair = allows_elections(cx.plan, &weather) || self.outages.is_stated && weather == cx.plan.network;
+        cx.faults().are_linked(from.0, to.0) && faults.kinds.is_empty() && faults.garble_ppm == 0 && is_fair
     }
 
     /// Returns whether a node outside the quorum may keep it from serving. Raft has no defence against a leader that is heard, and
     /// is slow or loses its appends. Without pre-vote and check-quorum, it has none against any node with bad links.
-    fn may_disturb(&self, node: NodeId, quorum: &[NodeId]) -> bool {
-        let Some(view) = self.judge.sight.cluster.get(node.0).filter(|view| view.running) else { return false };
-        if !(self.plan.engine.pre_vote && self.plan.engine.check_quorum) {
+    fn may_disturb(&self, cx: &Context<'_, S>, node: NodeId, quorum: &[NodeId]) -> bool {
+        let Some(view) = cx.judge.sight.cluster.get(node.0).filter(|view| view.running) else { return false };
+        if !(cx.plan.engine.pre_vote && cx.plan.engine.check_quorum) {
             return true;
         }
-        let is_heard = !view.paused && quorum.iter().any(|other| self.faults.are_linked(node.0, other.0));
-        let is_followed = demands::agreed_leader(self).is_some_and(|(_, leader)| leader == node.0);
+        let is_heard = !view.paused && quorum.iter().any(|other| cx.faults().are_linked(node.0, other.0));
+        let is_followed = self.agreed_leader(cx).is_some_and(|(_, leader)| leader == node.0);
         matches!(view.role, RoleKind::Leader | RoleKind::Candidate) && (is_heard || is_followed)
     }
+}
+
+/// Returns whether most elections succeed in this weather. A vote must take far less time than the timeouts differ.
+fn allows_elections(plan: &Plan, weather: &Network) -> bool {
+    let (timeout, disk) = (plan.engine.election_timeout, plan.disk);
+    let vote_ns = weather.latency.high.0.saturating_add(disk.fsync.high.0).saturating_add(disk.write.high.0).saturating_mul(2);
+    let is_fast = vote_ns <= timeout.low.0.min(timeout.high.0 - timeout.low.0) / 2;
+    let has_fast_disks = disk.slow_ppm == 0 || disk.slow_ppm <= MISHAPS_PPM_MAX && disk.slow.high <= timeout.high;
+    is_fast && has_fast_disks && weather.loss_ppm.max(weather.reorder_ppm) <= MISHAPS_PPM_MAX
 }

@@ -23,13 +23,12 @@ use squall_raft::types::NodeId;
 
 use self::backlog::Backlog;
 use self::writes::Asked;
-use super::demands;
-use crate::arena::Arena;
 use crate::plan::Plan;
+use crate::run::context::Context;
 use crate::run::record::text::Seconds;
 use crate::run::subject::Subject;
-use crate::run::{Phase, Run};
 use crate::scenario::{Expect, Family, Nanos, What};
+use crate::systems::squall::hooks::EngineHooks;
 
 /// The least bound of a scenario that states none, in longest election timeouts T. A leader that cannot serve steps down within
 /// 2 T, stickiness ends within T, and the lowest priority waits 3 T longer. The rest is for elections that fail by chance.
@@ -98,78 +97,78 @@ impl Outages {
     }
 }
 
-impl<S: Subject, A: Arena<Node<S::Machine>>> Run<S, A> {
+impl<S: Subject> EngineHooks<S> {
     /// Looks at the cluster, and judges the present outage.
     #[cold]
-    pub(crate) fn judge_outage(&mut self) {
-        let (now_ns, outages) = (self.arena.now(), &mut self.state.outages);
+    pub(crate) fn judge_outage(&mut self, cx: &mut Context<'_, S>) {
+        let (now_ns, outages) = (cx.now_ns(), &mut self.outages);
         let looked_ns = replace(&mut outages.looked_ns, now_ns);
         outages.due_ns = now_ns.saturating_add(outages.interval_ns);
-        let is_judged = self.phase == Phase::Safety || outages.is_stated && self.state.silence.is_none();
+        let is_judged = cx.is_in_safety_phase() || outages.is_stated && self.silence.is_none();
         let before = outages.present.take();
         if !is_judged {
             return;
         }
         let (mut is_served, mut sent) = (false, (0, 0));
-        for writes in self.clients.iter_mut().map(|client| &mut client.caller_mut().writes) {
+        for writes in cx.clients.callers_mut().map(|session| &mut session.writes) {
             let (entries, bytes) = take(&mut writes.sent);
             (is_served, sent) = (take(&mut writes.is_answered) || is_served, (sent.0 + entries, sent.1 + bytes));
         }
-        self.work_off_backlogs(sent, now_ns - looked_ns);
+        self.work_off_backlogs(cx, sent, now_ns - looked_ns);
         if is_served {
-            self.state.outages.bound_ns = self.state.outages.later_bound_ns;
+            self.outages.bound_ns = self.outages.later_bound_ns;
             return;
         }
-        let went_on = before.and_then(|outage| self.go_on(outage, now_ns - looked_ns));
-        let begins = || Some(Outage { since_ns: now_ns, counted_ns: 0, asked: None, quorum: self.healthy_quorum(|_| true)? });
+        let went_on = before.and_then(|outage| self.go_on(cx, outage, now_ns - looked_ns));
+        let begins = || Some(Outage { since_ns: now_ns, counted_ns: 0, asked: None, quorum: self.healthy_quorum(cx, |_| true)? });
         let present = went_on.or_else(begins);
-        let too_long = present.as_ref().filter(|outage| outage.counted_ns > self.state.outages.bound_ns);
-        let violation = too_long.map(|outage| self.accuse(outage));
-        self.judge.sight.found_by("outages", violation);
-        self.state.outages.present = present;
+        let too_long = present.as_ref().filter(|outage| outage.counted_ns > self.outages.bound_ns);
+        let violation = too_long.map(|outage| self.accuse(cx, outage));
+        cx.judge.sight.found_by("outages", violation);
+        self.outages.present = present;
     }
 
     /// Adds the time since the last look to an outage. `None` if its quorum is no longer healthy, or nobody wants to write.
-    fn go_on(&self, mut outage: Outage, span_ns: u64) -> Option<Outage> {
-        outage.quorum = self.healthy_quorum(|node| outage.quorum.contains(&node))?;
-        let outages = &self.state.outages;
-        let agreed = demands::agreed_leader(self);
+    fn go_on(&self, cx: &Context<'_, S>, mut outage: Outage, span_ns: u64) -> Option<Outage> {
+        outage.quorum = self.healthy_quorum(cx, |node| outage.quorum.contains(&node))?;
+        let outages = &self.outages;
+        let agreed = self.agreed_leader(cx);
         let leader = agreed.map(|(_, leader)| NodeId(leader));
-        let leader =
-            leader.filter(|leader| self.judge.sight.cluster.leader() == Some(leader.0) && outage.quorum.contains(leader));
-        let mut asked = self.clients.iter().filter_map(|client| client.caller().writes.asked);
+        let leader = leader.filter(|leader| cx.judge.sight.cluster.leader() == Some(leader.0) && outage.quorum.contains(leader));
+        let mut asked = cx.clients.iter().filter_map(|client| client.caller().writes.asked);
         let waits_for_clients = leader.is_some_and(|leader| !asked.any(|to| to == Asked::Cluster || to == Asked::Node(leader)));
-        if waits_for_clients && self.totals.writes_in_flight == 0 {
+        if waits_for_clients && cx.clients.totals().writes_in_flight == 0 {
             return None;
         }
         if !waits_for_clients {
             outage.asked = leader.and(agreed);
         }
         let is_wanted =
-            (!waits_for_clients || outage.asked == agreed) && self.clients.iter().any(|client| client.unanswered().is_some());
-        let catches_up = !self.can_go_on_without_backlog(&outage.quorum) || leader.is_some_and(|node| self.applies_slowly(node));
+            (!waits_for_clients || outage.asked == agreed) && cx.clients.iter().any(|client| client.unanswered().is_some());
+        let catches_up =
+            !self.can_go_on_without_backlog(cx, &outage.quorum) || leader.is_some_and(|node| applies_slowly(cx, node));
         if is_wanted && (outages.is_stated || !catches_up) {
             outage.counted_ns += span_ns;
         }
         Some(outage)
     }
 
-    /// Returns whether a node has slow commands to apply before it can answer a new one.
-    fn applies_slowly(&self, node: NodeId) -> bool {
-        let is_behind = |process: &Node<S::Machine>| process.core().is_some_and(|core| process.applied() < core.commit_index());
-        self.plan.engine.apply_time.high > Nanos(0) && self.arena.with_process(node, is_behind) == Some(true)
-    }
-
-    fn accuse(&self, outage: &Outage) -> Box<Violation> {
+    fn accuse(&self, cx: &Context<'_, S>, outage: &Outage) -> Box<Violation> {
         let nodes: Vec<String> = outage.quorum.iter().map(ToString::to_string).collect();
         let found = format!(
             "found an outage: no write was answered from {} to {}, though the nodes {} were a healthy and linked quorum; expected an \
              answer within {} (`expect: ServesWithin(..)` states another bound)",
             Seconds(outage.since_ns),
-            Seconds(self.arena.now()),
+            Seconds(cx.now_ns()),
             nodes.join(", "),
-            Nanos(self.state.outages.bound_ns),
+            Nanos(self.outages.bound_ns),
         );
-        self.with_states(Violation::new(Property::Liveness, found))
+        cx.with_states(Violation::new(Property::Liveness, found))
     }
+}
+
+/// Returns whether a node has slow commands to apply before it can answer a new one.
+fn applies_slowly<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> bool {
+    let is_behind = |process: &Node<S::Machine>| process.core().is_some_and(|core| process.applied() < core.commit_index());
+    cx.plan.engine.apply_time.high > Nanos(0) && cx.with_process(node, is_behind) == Some(true)
 }

@@ -1,0 +1,54 @@
+//! The health of nodes, by the faults in force, by their media, and by the knowledge of their system.
+//!
+//! Not here: the arithmetic of quorums ([`atlas`], [`clique`]).
+
+use squall_raft::types::NodeId;
+
+use super::Context;
+use crate::disk::DiskFault;
+use crate::run::{Ending, atlas, clique};
+use crate::scenario::Expect;
+use crate::system::{Hooks, System};
+
+impl<S: System> Context<'_, S> {
+    /// True if the media of a node lack promised data, or were replaced and do not have the log yet.
+    pub(crate) fn is_damaged(&self, hooks: &S::Hooks, node: NodeId) -> bool {
+        hooks.has_lost_data(self, node) || self.with_disk(node, |disk| !disk.is_intact()).unwrap_or(false)
+    }
+
+    /// True if progress can be demanded of a node: no fault in force holds it back, and its media are intact.
+    pub(crate) fn is_well(&self, hooks: &S::Hooks, node: NodeId) -> bool {
+        self.faults.is_well(node.0) && !self.is_damaged(hooks, node) && !hooks.is_excused(self, node)
+    }
+
+    /// True if the cluster promises to survive a disk fault.
+    pub(crate) fn atlas_allows(&self, hooks: &S::Hooks, node: NodeId, fault: &DiskFault) -> bool {
+        let is_damaged = |node: NodeId| self.is_damaged(hooks, node) || self.faults.may_damage(node.0);
+        atlas::class(fault) == atlas::Class::Transient || atlas::survives(&hooks.voters(self), is_damaged, node)
+    }
+
+    /// The nodes that no quorum needs.
+    pub(in crate::run) fn spare_nodes(&self, hooks: &S::Hooks) -> Vec<u64> {
+        let (configurations, well) =
+            (hooks.voters(self), Vec::from_iter(self.node_ids().filter(|node| self.is_well(hooks, *node))));
+        let is_spare = |node: &u64| {
+            let rest = Vec::from_iter(well.iter().copied().filter(|other| other.0 != *node));
+            configurations.iter().all(|voters| clique::holds_quorum(voters, &rest)) && hooks.has_enough(self, &rest)
+        };
+        (1..=self.plan.nodes).filter(is_spare).collect()
+    }
+
+    /// Returns the core, or ends the run as unavailable. All healthy nodes stand in for a core if the scenario itself states that the
+    /// run progresses or stalls.
+    pub(crate) fn core_or_end(&mut self, hooks: &S::Hooks) -> Option<Vec<NodeId>> {
+        let is_well = |node: NodeId| self.is_well(hooks, node);
+        let core = clique::core(&hooks.voters(self), is_well, |one, other| self.faults.are_linked(one.0, other.0));
+        let core = core.filter(|core| hooks.has_enough(self, core));
+        let knows_better = self.plan.expect.ends().iter().any(|end| matches!(end, Expect::Progresses | Expect::Stalls));
+        let core = core.or_else(|| knows_better.then(|| self.node_ids().filter(|node| is_well(*node)).collect()));
+        if core.is_none() {
+            self.ended.get_or_insert(Ending::Unavailable);
+        }
+        core
+    }
+}
