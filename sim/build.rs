@@ -8,6 +8,9 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::{env, fs};
 
+/// The sources that decide what a run does.
+const SOURCES: [&str; 6] = ["raft/src", "checkers/src", "sim/entropy/src", "sim/language/src", "sim/core/src", "sim/src"];
+
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=scenarios");
     println!("cargo::rerun-if-changed=build.rs");
@@ -31,13 +34,13 @@ fn main() -> Result<(), Box<dyn Error>> {
 
 /// A hash over the sources that decide what a run does. Profile and features do not count.
 ///
-/// In a checkout these are the three crates and the lock file. In a package they are this crate: it depends on exact
-/// versions of the other two.
+/// In a checkout these are [`SOURCES`] and the lock file. In a package they are this crate: it depends on exact
+/// versions of the others.
 fn fingerprint() -> Result<u64, Box<dyn Error>> {
     let own = PathBuf::from(env::var("CARGO_MANIFEST_DIR")?);
     let above = own.join("..");
-    let is_checkout = own.ends_with("sim") && ["raft/src", "checkers/src"].iter().all(|folder| above.join(folder).is_dir());
-    let (root, folders) = if is_checkout { (above, &["raft/src", "sim/src", "checkers/src"][..]) } else { (own, &["src"][..]) };
+    let is_checkout = own.ends_with("sim") && SOURCES.iter().all(|folder| above.join(folder).is_dir());
+    let (root, folders) = if is_checkout { (above, &SOURCES[..]) } else { (own, &["src"][..]) };
     let mut files = vec![root.join("Cargo.lock")];
     for folder in folders {
         println!("cargo::rerun-if-changed={}", root.join(folder).display());

@@ -19,37 +19,8 @@
 //!
 //! A seed and a [`scenario`] make a [`plan`]. A [`run`] carries the plan out in an [`arena`], such as the [`world`]. A [`campaign`]
 //! has many runs. The package's `README.md` is the guide, and its folder `docs` has the reference.
-#![cfg_attr(
-    feature = "harness",
-    expect(
-        clippy::disallowed_macros,
-        reason = "for `protocol::tasks`; clippy takes it only here, and tidy checks all other files"
-    )
-)]
-
-pub mod entropy;
 
 pub mod scenario;
-
-pub mod plan;
-
-pub mod clock;
-
-mod events;
-
-pub mod network;
-
-pub mod disk;
-
-pub mod world;
-
-pub mod arena;
-
-pub mod run;
-
-mod system;
-
-mod systems;
 
 pub mod campaign;
 
@@ -57,9 +28,6 @@ pub mod seeds;
 
 #[cfg(feature = "cli")]
 mod shrink;
-
-#[cfg(feature = "cli")]
-mod story;
 
 pub mod page;
 
@@ -69,7 +37,8 @@ pub mod cli;
 #[cfg(feature = "harness")]
 mod harness;
 
-mod deprecated;
+#[cfg(feature = "harness")]
+pub mod protocol;
 
 pub use campaign::single::{How, Judged, judge};
 pub use disk::Volume;
@@ -78,5 +47,9 @@ pub use harness::{Draw, Storm, Testable, subject_main};
 pub use plan::Plan;
 pub use run::clients::subject::{Ask, Subject};
 pub use scenario::Scenario;
-#[cfg(feature = "harness")]
-pub use systems::protocol;
+#[cfg(feature = "cli")]
+use squall_core::story;
+use squall_core::system;
+pub use squall_core::{arena, clock, disk, network, run, world};
+pub use squall_entropy as entropy;
+pub use squall_language::plan;

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use squall_checkers::violation::Property;
 use squall_raft::mutants::Mutant;
 
-use super::single::{How, judge};
+use super::single::How;
 use super::sweep::cpu_ns;
+use super::system::key_value;
 use super::turns::Turns;
 use crate::arena::ArenaKind;
 use crate::run::settings::SettingsError;
-use crate::run::subject::KvSubject;
 use crate::scenario::{Source, bundled};
 use crate::seeds::record::Record;
 
@@ -88,7 +88,7 @@ pub fn hunt(quarry: Quarry, budget: &Budget<'_>) -> Result<Hunted, SettingsError
     let (began, mut cpu_ns_apart) = (cpu_ns(), 0);
     let mut hunted = Hunted { found: None, executions: 0, virtual_ns: 0, cpu_ns: 0 };
     while hunted.found.is_none() && hunted.executions < budget.executions_max && !(budget.spent)() {
-        let judged = judge(Arc::new(turns.plan(hunted.executions)), &KvSubject, how)?;
+        let judged = key_value().judge(Arc::new(turns.plan(hunted.executions)), how, &|_| ())?.judged;
         hunted.executions += 1;
         cpu_ns_apart += judged.cpu_ns_apart;
         hunted.virtual_ns += judged.outcome.as_ref().map_or(0, |outcome| outcome.virtual_ns);

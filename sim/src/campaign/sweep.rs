@@ -8,28 +8,20 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use rustix::time::ClockId;
+pub use squall_core::campaign::cpu::{cpu_ns, process_cpu_ns};
 
 use super::panics;
 use super::single::{How, Judged, Ran};
-use super::system::AnySystem;
+pub use super::system::Named;
+use super::system::{AnySystem, key_value};
 pub use super::tally::{RUNS_FOR_MARKS, Tally, UNAVAILABLE_ONE_IN, Untried};
 use super::vacuity::{self, SEARCHED_RUNS_MAX};
 use super::verdict::{Failure, Verdict};
 use crate::arena::ArenaKind;
 use crate::plan::draw::stems;
 use crate::run::settings::SettingsError;
-use crate::run::subject::{KvSubject, Subject};
-use crate::scenario::{Capability, Scenario};
-
-/// A scenario with its name.
-#[derive(Clone, Debug)]
-pub struct Named {
-    /// The name, as summaries show it.
-    pub name: String,
-    /// The scenario itself.
-    pub scenario: Scenario,
-}
+use crate::run::subject::Subject;
+use crate::scenario::Capability;
 
 /// One seed of one scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -130,7 +122,7 @@ impl Sweep<'_> {
     /// # Panics
     /// If a job panics outside of the system under test, after all other jobs are done.
     pub fn run(&self, progress: &(dyn Fn(&Job, &Judged) + Sync)) -> Result<Report, (String, SettingsError)> {
-        self.run_subject(&KvSubject, progress)
+        self.report(key_value(), progress)
     }
 
     /// As [`Self::run`], with another state machine.
@@ -145,8 +137,16 @@ impl Sweep<'_> {
         subject: &S,
         progress: &(dyn Fn(&Job, &Judged) + Sync),
     ) -> Result<Report, (String, SettingsError)> {
+        self.report(subject, progress)
+    }
+
+    fn report(
+        &self,
+        system: &dyn AnySystem,
+        progress: &(dyn Fn(&Job, &Judged) + Sync),
+    ) -> Result<Report, (String, SettingsError)> {
         let sums = Sums::new(self.scenarios).keeping_failures();
-        self.run_into(&sums, subject, &EndListener(progress))?;
+        self.run_in_arenas(&|_| self.how.arena, &sums, system, &EndListener(progress))?;
         let report = sums.take(self);
         if let Some((Job { scenario, seed, .. }, said)) = report.panicked.first() {
             panic!("{} seed {seed}: {said}", self.scenarios[*scenario].name);
@@ -176,7 +176,7 @@ impl Sweep<'_> {
         listener: &dyn Listener,
     ) -> Result<(), (String, SettingsError)> {
         let (next, before) = (AtomicUsize::new(0), lock(&sums.0).ask(self.jobs.len()));
-        lock(&sums.0).cannot = system.cannot();
+        lock(&sums.0).cannot = system.support().cannot;
         let refused = Mutex::new(None);
         let work = || {
             while let Some((i, job)) = self.take(&next) {
@@ -411,22 +411,4 @@ fn in_parallel(workers: usize, work: &(impl Fn() + Sync)) {
         }
         work();
     });
-}
-
-/// CPU time of this thread.
-#[must_use]
-pub fn cpu_ns() -> u64 {
-    clock_ns(ClockId::ThreadCPUTime)
-}
-
-/// CPU time of all threads of this process.
-#[must_use]
-pub fn process_cpu_ns() -> u64 {
-    clock_ns(ClockId::ProcessCPUTime)
-}
-
-fn clock_ns(clock: ClockId) -> u64 {
-    let time = rustix::time::clock_gettime(clock);
-    let (seconds, nanos) = (u64::try_from(time.tv_sec).unwrap_or(0), u64::try_from(time.tv_nsec).unwrap_or(0));
-    seconds * 1_000_000_000 + nanos
 }

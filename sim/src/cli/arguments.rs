@@ -7,9 +7,9 @@ use clap::{Args, Parser, Subcommand};
 use squall_checkers::format::{self, Format, UnknownModel};
 
 use super::program::program;
-use super::trace::Filter;
 use crate::arena::ArenaKind;
 use crate::campaign::crashpoints::Point;
+use crate::run::record::trace::Filter;
 
 const AFTER_HELP: &str = "\
 Example:
@@ -296,14 +296,13 @@ pub(super) struct Hunt {
 }
 
 pub(super) fn arenas() -> impl clap::builder::TypedValueParser<Value = ArenaKind> {
-    let has = |arena: &ArenaKind| *arena == ArenaKind::World || program().system().is_engine();
-    let names = PossibleValuesParser::new(ArenaKind::ALL.into_iter().filter(has).map(ArenaKind::name));
+    let names = PossibleValuesParser::new(program().system.support().arenas.iter().map(|arena| arena.name()));
     names.try_map(|name| ArenaKind::from_name(&name).ok_or("an arena without a name"))
 }
 
 /// The kinds of events. Those of a protocol's messages are known only when they are sent.
 fn kinds() -> clap::builder::ValueParser {
-    let is_known = program().system().is_engine();
+    let is_known = program().system.support().has_listed_kinds;
     if is_known { PossibleValuesParser::new(Filter::kinds()).into() } else { clap::builder::ValueParser::string() }
 }
 

@@ -89,7 +89,7 @@ impl Campaign {
             },
             move || {
                 eprint!("{greeting}");
-                workers.sweep().run_and_search(&workers.sums, program().system(), &*workers)
+                workers.sweep().run_and_search(&workers.sums, program().system, &*workers)
             },
         );
         self.progress.bar.finish_and_clear();

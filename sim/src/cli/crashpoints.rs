@@ -80,7 +80,7 @@ fn walk_until(plan: &Arc<Plan>, how: How, part: Part) -> Result<(Walk, Option<St
     let span_ns = plan.safety.0.max(1);
     let (plan, shown, kept) = (Arc::clone(plan), Arc::clone(&progress), Arc::clone(&so_far));
     let work = move || {
-        program().inspector.walk(&plan, how, part, &mut |at_ns, walk| {
+        program().system.walk(&plan, how, part, &mut |at_ns, walk| {
             let mut known = kept.lock().unwrap_or_else(PoisonError::into_inner);
             for (point, violation) in &walk.failures[known.failures.len()..] {
                 shown.say(&format!("{point}: {} is violated", violation.property.name()));
@@ -118,10 +118,10 @@ fn show(scenario: &str, seed: u64, again: &str, walked: &Walk, verdict: Verdict)
     let Walk { points, recovery_points, facts, failures } = walked;
     println!("{scenario} seed {seed}: {points} crash points, and {recovery_points} in the recoveries from them");
     let Facts { disk_operations, rotations, truncations_over_segments, votes, commits } = facts;
-    let of_engine = format!(
+    let of_log = format!(
         ", {rotations} rotations at a node, {truncations_over_segments} truncations over segments, {votes} votes, {commits} commits"
     );
-    println!("  the run: {disk_operations} disk operations{}", if program().system().is_engine() { &of_engine } else { "" });
+    println!("  the run: {disk_operations} disk operations{}", if program().system.support().surveys_log { &of_log } else { "" });
     for (point, violation) in failures {
         println!("\n{point}: {} is violated\n  {}", violation.property.name(), violation.message);
         for because in &violation.evidence {

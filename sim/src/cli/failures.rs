@@ -254,7 +254,7 @@ pub(crate) fn write(record: Record, folder: &Path) -> Result<PathBuf, String> {
     let record = Record { tape: Vec::new(), tape_dropped: 0, ..record };
     // After half a fix, a shrunk record may pass while its first seed still fails.
     let fails_alike = |known: &Record| {
-        let failure = replay_on(program().system(), known).ok().and_then(|replayed| replayed.judged.failure);
+        let failure = replay_on(program().system, known).ok().and_then(|replayed| replayed.judged.failure);
         failure.is_some_and(|it| cause(it.property, &it.message) == cause(it.property, &record.message))
     };
     let stands_for_it = |known: &Record| known.plan == record.plan || fails_alike(known);
@@ -293,9 +293,7 @@ pub(super) fn hangs(judged: &Judged) -> bool {
 pub(super) fn story(judged: &Judged, how: How) -> Vec<String> {
     let lines = match &judged.failure {
         Some(failure) if failure.verdict == Verdict::Nondeterminism => Some(judged.last_events.clone()),
-        Some(_) if !hangs(judged) => {
-            Chronicle::of(&*program().inspector, &judged.plan, how, None, false).map(|it| it.story_lines())
-        }
+        Some(_) if !hangs(judged) => Chronicle::of(program().system, &judged.plan, how, None, false).map(|it| it.story_lines()),
         _ => None,
     };
     lines.iter().flatten().map(|line| brief::times(line)).collect()

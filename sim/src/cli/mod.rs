@@ -20,6 +20,7 @@ pub(crate) mod failures;
 mod histories;
 mod hunt;
 mod interrupt;
+mod logging;
 mod output;
 pub(crate) mod program;
 mod progress;
@@ -29,7 +30,6 @@ pub(crate) mod run;
 mod scenario;
 mod shrink;
 pub(crate) mod summary;
-mod trace;
 mod witness;
 
 use std::ffi::OsString;
@@ -58,7 +58,7 @@ pub fn main() -> ExitCode {
 pub(crate) fn main_with(command: &'static str, words: Vec<OsString>) -> ExitCode {
     crate::campaign::panics::keep_quiet();
     shell::set_command(command);
-    trace::install_subscriber();
+    logging::install_subscriber();
     #[cfg(feature = "mutants")]
     if std::env::var_os("SQUALL_UNORDERED").is_some() {
         crate::run::disorder::plant();

@@ -132,7 +132,7 @@ pub(super) struct CheckersJson {
 
 impl From<ArenaKind> for CheckersJson {
     fn from(arena: ArenaKind) -> Self {
-        let (ran, not_run) = super::program::program().system().properties(arena);
+        let (ran, not_run) = super::program::program().system.properties(arena);
         let names = |properties: Vec<Property>| properties.into_iter().map(Property::name).collect();
         Self { ran: names(ran), not_run: names(not_run) }
     }

@@ -10,12 +10,12 @@ use serde::Serialize;
 
 use super::arguments::Replay;
 use super::program::program;
-use super::trace::{Filter, Tracer};
 use super::{Refused, USAGE, diff, output, run, terminal};
 use crate::campaign::single::{How, Judged};
 use crate::campaign::verdict::Verdict;
 use crate::plan::Plan;
 use crate::run::record::state_at::StateAt;
+use crate::run::record::trace::{Filter, Tracer};
 use crate::scenario::Mark;
 use crate::scenario::error::read_file;
 use crate::seeds::record::{Record, hex};
@@ -46,7 +46,7 @@ pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
     }
     let is_record = record.is_some();
     let (mut replayed, how) = match record {
-        Some(record) => (replay::replay_on(program().system(), &record)?, how_of(&record)),
+        Some(record) => (replay::replay_on(program().system, &record)?, how_of(&record)),
         None => seed(arguments)?,
     };
     // A user's code may hang, so further runs get a time limit.
@@ -119,14 +119,14 @@ fn seed(arguments: &Replay) -> Result<(Replayed, How), Refused> {
     let named = run::load_one(&arguments.what)?;
     let seed = arguments.seed.unwrap_or_else(run::drawn_and_said);
     let how = How { arena: arguments.arena.unwrap_or_default(), twice: true, ..How::default() };
-    let system = program().system();
+    let system = program().system;
     let judged = system.judge(Arc::new(system.plan(&named, seed)), how, &|_| ())?.judged;
     Ok((Replayed { judged, edited: false, same_hash: None, stale: Vec::new(), bug: None }, how))
 }
 
 /// The state of all nodes at a time. `None` if the run hangs, or fails at its start.
 fn state_at(plan: &Arc<Plan>, how: How, at_ns: u64) -> Result<Option<StateAt>, Refused> {
-    let state = program().inspector.state_at(plan, how, at_ns)?;
+    let state = program().system.state_at(plan, how, at_ns)?;
     if state.is_none() {
         eprintln!("no state is known: the run hangs, or fails at its start");
     }
@@ -186,7 +186,7 @@ fn trace(
     let (from_ns, until_ns) = (arguments.from.unwrap_or(0), arguments.until.unwrap_or(u64::MAX));
     let tracer = Tracer::new(plan, out, from_ns, until_ns).only(filter(arguments)).with_state(state);
     // A panic in the system under test ends the trace early. A run that never ends has no trace. Both were judged already.
-    let tracer = program().inspector.trace(plan, how, tracer)?;
+    let tracer = program().system.watch(plan, how, tracer)?;
     Ok(tracer.map_or(Ok(()), |tracer| tracer.finish().map(drop)))
 }
 

@@ -12,8 +12,8 @@ use super::progress::Progress;
 use super::shrink::{Failing, write};
 use super::{Refused, output, shown};
 use crate::arena::ArenaKind;
+use crate::campaign::chance;
 use crate::page;
-use crate::story::chance;
 use crate::story::chronicle::Chronicle;
 
 /// The events that one point of the curve may cost, unless `--branches` is given.
@@ -43,8 +43,8 @@ pub(super) fn report(arguments: &Report) -> Result<u8, Refused> {
     if out.extension().is_some_and(|extension| extension == "ron") || out == arguments.record {
         return Err(Refused(format!("found the page {}, expected a name that no record has", shown::path(&out))));
     }
-    let (prober, plan) = (&*program().inspector, &judged.plan);
-    let chronicle = Chronicle::of(prober, plan, how, arguments.until, true);
+    let (system, plan) = (program().system, &judged.plan);
+    let chronicle = Chronicle::of(system, plan, how, arguments.until, true);
     let chronicle = chronicle.ok_or_else(|| Refused("found a run that hangs, expected one that ends".to_owned()))?;
     let ends_early = arguments.until.is_some_and(|until_ns| until_ns < chronicle.probe.failed_at_ns);
     let affordable = u16::try_from(POINT_EVENTS / chronicle.probe.course.events.max(1)).unwrap_or(u16::MAX).min(32);
@@ -52,7 +52,7 @@ pub(super) fn report(arguments: &Report) -> Result<u8, Refused> {
     let mut curve = BTreeMap::new();
     if how.arena == ArenaKind::World && branches > 0 && !ends_early {
         let progress = Progress::new(0, "{spinner} {pos} points of the curve of chance");
-        curve = chance::curve(prober, (plan, how, &chronicle.probe), (branches, cores()), &|| {
+        curve = chance::curve(system, (plan, how, &chronicle.probe), (branches, cores()), &|| {
             progress.bar.inc(1);
             progress.tick(|| format!("{} points of the curve of chance", progress.bar.position()));
         });

@@ -45,7 +45,7 @@ pub(super) fn load(arguments: &[String]) -> Result<Vec<(Named, Source)>, Refused
     }
     let mut named = Vec::new();
     for source in sources {
-        match program().system().read(&source) {
+        match program().read(&source) {
             Ok(scenario) => named.push((scenario, source)),
             Err(error) => errors.push(error.to_string()),
         }

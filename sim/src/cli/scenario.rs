@@ -53,7 +53,7 @@ fn lint(arguments: &[String]) -> Result<u8, Refused> {
     let mut wrong = false;
     for argument in arguments {
         for source in scenario::load(argument)? {
-            let mut findings = match program().system.split(&source) {
+            let mut findings = match program().system.split(&source, scenario::load::is_bundled(&source)) {
                 Ok((text, _)) => lint::lint(&source.file, &text),
                 Err(error) => vec![Finding { severity: Severity::Error, error }],
             };
@@ -75,7 +75,7 @@ fn lint(arguments: &[String]) -> Result<u8, Refused> {
 
 /// Finds faults that never take effect. Only runs can show that. The runs stop when each fault took effect once, or at a limit.
 fn untried(source: &Source) -> Result<Vec<Finding>, Refused> {
-    let named = [program().system().read(source)?];
+    let named = [program().read(source)?];
     let scenario = &named[0].scenario;
     let (sums, stop) = (Sums::new(&named), AtomicBool::new(false));
     let how = How { options: Options { checks: false, ..Options::default() }, ..How::default() };
@@ -86,7 +86,7 @@ fn untried(source: &Source) -> Result<Vec<Finding>, Refused> {
         if sums.all_tried() {
             break; // Most scenarios need a single run.
         }
-        sweep(job).run_in_arenas(&|_| how.arena, &sums, program().system(), &()).map_err(|(_, error)| error)?;
+        sweep(job).run_in_arenas(&|_| how.arena, &sums, program().system, &()).map_err(|(_, error)| error)?;
     }
     let tally = sums.take(&sweep(&[])).tallies.remove(0);
     let planned = |fault: &usize| tally.attempts[*fault].planned;

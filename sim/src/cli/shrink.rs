@@ -108,7 +108,7 @@ impl Failing {
         let (file, text) = (shown::path(path), read_file(path)?);
         let record = program().parse_record(&file, &text)?;
         let how = How { twice: false, ..how_of(&record) };
-        let judged = program().system().judge(Arc::new(record.plan.clone()), how, &|_| ())?.judged;
+        let judged = program().system.judge(Arc::new(record.plan.clone()), how, &|_| ())?.judged;
         let found = match &record.bug {
             _ if failures::hangs(&judged) => "a run that hangs",
             _ if judged.failure.is_some() => return Ok(Self { record, how, judged, text }),
@@ -121,10 +121,10 @@ impl Failing {
 
     /// Shrinks the plan as far as the budget and Ctrl-C allow, and writes the record with its story.
     pub fn shrink(&self, budget: Budget, out: &Path) -> Result<Shrunk, Refused> {
-        let (prober, how, plan) = (&*program().inspector, self.how, Arc::clone(&self.judged.plan));
+        let (system, how, plan) = (program().system, self.how, Arc::clone(&self.judged.plan));
         let elusive =
             || Refused(format!("{}: found a failure that does not come again, expected a deterministic run", shown::path(out)));
-        let probe = prober.probe(&plan, how, Steering::default()).filter(|probe| probe.failure.is_some()).ok_or_else(elusive)?;
+        let probe = system.probe(&plan, how, Steering::default()).filter(|probe| probe.failure.is_some()).ok_or_else(elusive)?;
         let can_shrink = self.judged.failure.as_ref().and_then(obstacle).is_none();
         let (first, events) = (Found { plan, probe }, u64::from(budget.million_events) * 1_000_000 * u64::from(can_shrink));
         let control = self.record.bug.as_ref().map(|_| How { arena: how.arena, ..How::default() });
@@ -137,7 +137,7 @@ impl Failing {
                 bar.inc(events);
                 !theirs.1.load(Ordering::Relaxed)
             };
-            Search { prober, how, control, jobs: budget.jobs, budget: events, runs: 0, best: first, found, spent }.shrink()
+            Search { system, how, control, jobs: budget.jobs, budget: events, runs: 0, best: first, found, spent }.shrink()
         };
         let best = || shared.0.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let is_over = || {
@@ -150,7 +150,7 @@ impl Failing {
         shared.1.store(true, Ordering::Relaxed);
         progress.bar.finish_and_clear();
         let best = best();
-        let judged = program().system().judge(Arc::clone(&best.plan), how, &|_| ())?.judged;
+        let judged = program().system.judge(Arc::clone(&best.plan), how, &|_| ())?.judged;
         let record = Record::of(&judged, self.record.bug.as_deref()).ok_or_else(elusive)?;
         let record = Record { status: self.record.status.clone(), tape: Vec::new(), tape_dropped: 0, ..record };
         let mut comments = self.comments();

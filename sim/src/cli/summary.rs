@@ -35,9 +35,11 @@ pub(super) fn whole(scenarios: &[Named], report: &Report, is_verbose: bool) -> S
 
 /// The faults and conditions that a user's protocol cannot meet, over all scenarios.
 fn left_out(report: &Report) -> String {
+    if program().system.support().cannot.is_empty() {
+        return String::new();
+    }
     let mut counts = BTreeMap::<_, u64>::new();
-    for (what, count) in report.tallies.iter().flat_map(|tally| &tally.inexpressible).filter(|_| !program().system().is_engine())
-    {
+    for (what, count) in report.tallies.iter().flat_map(|tally| &tally.inexpressible) {
         *counts.entry(what).or_default() += count;
     }
     // A protocol has none of the engine's settings, so their long list would say little.

@@ -1,19 +1,8 @@
 //! Puts a user's state machine or protocol under the storm, in one test target.
 //!
-//! Only [`typed`] and [`draw`] are compiled for the user's types. Everything else sees trait objects, so an edit of the state
-//! machine does not compile the simulator again.
-//!
-//! Read next: [`system`], which runs the state machine; [`trials`], the tests.
+//! Read next: [`trials`], the tests.
 
-mod database;
-mod draw;
-pub(crate) mod guard;
-mod operations;
-pub(crate) mod protocol;
-mod replica;
-mod system;
 mod trials;
-mod typed;
 
 use std::fmt::Display;
 use std::panic::Location;
@@ -21,13 +10,12 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use squall_core::systems::application::{self, Rules};
+pub use squall_core::systems::application::{Draw, Testable};
 use squall_raft::Machine;
 use squall_raft::server::handle::Replicated;
 
-pub use self::draw::Draw;
-use self::system::OwnSystem;
-use self::typed::Rules;
-pub use self::typed::Testable;
+use crate::campaign::system::AnySystem;
 use crate::cli::program::{PREFIX, Program};
 use crate::disk::Volume;
 use crate::run::subject::Subject;
@@ -156,7 +144,7 @@ impl<M: Testable> Storm<M> {
     #[track_caller]
     pub fn main(self) -> ExitCode {
         let Self { name, bundled, rules } = self;
-        typed_main(name, bundled, Arc::new(rules), Location::caller())
+        main(&name, application::system(&name, Arc::new(rules)), bundled, Location::caller())
     }
 }
 
@@ -164,22 +152,21 @@ impl<M: Testable> Storm<M> {
 #[must_use]
 #[track_caller]
 pub fn subject_main<S: Subject + Sync>(name: &str, subject: S, bundled: &[&str]) -> ExitCode {
-    let bundled = Some(bundled.iter().map(|name| (*name).to_owned()).collect());
-    let (name, system, inspector) = (Some(name.to_owned()), Box::new(subject.clone()), Box::new(subject));
-    main(Program { name, system, inspector, scenarios: Box::new(move || scenarios(bundled.as_ref())) }, Location::caller())
+    main(name, Ok(Box::new(subject)), Some(bundled.iter().map(|name| (*name).to_owned()).collect()), Location::caller())
 }
 
-fn typed_main(name: String, bundled: Option<Vec<String>>, code: Arc<dyn typed::Code>, caller: &Location<'_>) -> ExitCode {
-    let system = match OwnSystem::new(&name, code) {
-        Ok(system) => system,
+/// Runs the test target of a system, or says why there is no such system.
+pub(crate) fn main(
+    name: &str,
+    system: Result<Box<dyn AnySystem>, String>,
+    bundled: Option<Vec<String>>,
+    caller: &Location<'_>,
+) -> ExitCode {
+    let system = match system {
+        Ok(system) => Box::leak(system),
         Err(why) => return trials::refuse(&format!("{name}: {why}")),
     };
-    let (inspector, scenarios) = (Box::new(system.subject()), Box::new(move || scenarios(bundled.as_ref())));
-    main(Program { name: Some(name), system: Box::new(system), inspector, scenarios }, caller)
-}
-
-fn main(program: Program, caller: &Location<'_>) -> ExitCode {
-    program.install();
+    Program { name: Some(name.to_owned()), system, scenarios: Box::new(move || scenarios(bundled.as_ref())) }.install();
     let command = own_command(caller.file()).leak();
     let arguments = Vec::from_iter(std::env::args_os().skip(1));
     // The prefix alone is a filter of `cargo test`, which all test targets get.

@@ -72,8 +72,8 @@ impl Listener for FailFast {
 }
 
 fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<(), Failed> {
-    let system = program().system();
-    let named = [system.read(source)?];
+    let system = program().system;
+    let named = [program().read(source)?];
     let jobs = Vec::from_iter((0..count).map(|n| Job { scenario: 0, seed: base.wrapping_add(n), twice: n == 0 }));
     let stop = FailFast(AtomicBool::new(false));
     let sweep = Sweep { scenarios: &named, jobs: &jobs, workers: 1, how: How::default(), stop: &stop.0 };
@@ -101,7 +101,7 @@ fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<(), F
         .into());
     }
     let hits_nobody = |tally: &Tally| tally.leaders == 0 && tally.untried.values().any(|why| *why == Untried::Never);
-    if !system.is_engine() && report.tallies.iter().any(hits_nobody) {
+    if !system.support().shows_leaders && report.tallies.iter().any(hits_nobody) {
         return Err(
             "found a fault that hit nobody, and no leader; expected a call of `io.leads`, or faults with other targets".into()
         );
@@ -113,7 +113,7 @@ fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<(), F
 /// A record must pass, unless a person has marked it as open. Then it must fail as recorded.
 fn regression(path: &Path) -> Result<(), Failed> {
     let record = program().record(path)?;
-    let judged = replay::replay_on(program().system(), &record)?.judged;
+    let judged = replay::replay_on(program().system, &record)?.judged;
     match (&judged.failure, &record.status) {
         (Some(failure), Status::Open(_)) if failure.property.name() == record.property => Ok(()),
         (Some(_), _) => Err(failures::describe(&judged, None, Some(replay::how_of(&record)), &replay_command(path)).into()),

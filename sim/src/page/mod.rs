@@ -11,7 +11,8 @@ pub mod history;
 pub(crate) mod run;
 
 use serde::Serialize;
-use squall_checkers::printable::printable;
+
+use crate::run::text::cut;
 
 const SHELL: &str = include_str!("shell.html");
 /// Colours for light and dark screens, and the style that all pages share.
@@ -69,18 +70,6 @@ fn embedded(json: &str) -> String {
 /// Escapes text for HTML.
 fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;").replace('\'', "&#39;")
-}
-
-/// Printable text of at most this many characters. Longer text loses its middle.
-pub(crate) fn cut(text: &str, characters_max: usize) -> String {
-    let text = printable(text);
-    let count = text.chars().count();
-    if count <= characters_max {
-        return text.into_owned();
-    }
-    let start = text.chars().take(characters_max / 2);
-    let end = text.chars().skip(count - characters_max / 2);
-    start.chain(std::iter::once('…')).chain(end).collect()
 }
 
 #[cfg(test)]

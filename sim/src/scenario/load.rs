@@ -4,8 +4,8 @@
 
 use std::path::Path;
 
+pub use super::Source;
 use super::error::{self, ScenarioError};
-use super::schema::Scenario;
 
 /// The name and text of every scenario under `sim/scenarios`, sorted by name. `build.rs` embeds them.
 pub const BUNDLED: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/bundled.rs"));
@@ -13,31 +13,16 @@ pub const BUNDLED: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/bundled
 /// The greatest depth of folders. A deeper one is probably a loop of links.
 const DEPTH_MAX: usize = 32;
 
-/// The text of a scenario, with its names.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Source {
-    /// Its name in summaries and records: the path without folder and extension.
-    pub name: String,
-    /// Its name in errors.
-    pub file: String,
-    /// Its text.
-    pub text: String,
-}
-
-impl Source {
-    /// Parses and validates it.
-    ///
-    /// # Errors
-    /// The same as those of [`Scenario::parse`].
-    pub fn scenario(&self) -> Result<Scenario, ScenarioError> {
-        Scenario::parse(&self.file, &self.text)
-    }
-}
-
 /// All bundled scenarios, sorted by name.
 #[must_use]
 pub fn bundled() -> Vec<Source> {
     BUNDLED.iter().map(|(name, text)| embedded(name, text)).collect()
+}
+
+/// Returns whether a text is that of a bundled scenario.
+#[cfg(feature = "cli")]
+pub(crate) fn is_bundled(source: &Source) -> bool {
+    BUNDLED.iter().any(|(_, text)| *text == source.text)
 }
 
 fn embedded(name: &str, text: &str) -> Source {

@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use super::record::{Record, Status, hex};
 use crate::campaign::single::{How, Judged};
-use crate::campaign::system::AnySystem;
+use crate::campaign::system::{AnySystem, key_value};
 use crate::run::settings::SettingsError;
-use crate::run::subject::KvSubject;
 use crate::scenario::Mark;
 
 /// A record that was run again.
@@ -30,7 +29,7 @@ pub struct Replayed {
 /// # Errors
 /// If the engine rejects the plan's settings.
 pub fn replay(record: &Record) -> Result<Replayed, SettingsError> {
-    replay_on(&KvSubject, record)
+    replay_on(key_value(), record)
 }
 
 /// As [`replay`], with any system.

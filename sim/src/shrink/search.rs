@@ -7,8 +7,9 @@ use std::sync::Arc;
 use squall_checkers::violation::Property;
 
 use super::{Edit, edit, times};
-use crate::campaign::probes::{Prober, in_order};
+use crate::campaign::in_order::in_order;
 use crate::campaign::single::{How, Probe};
+use crate::campaign::system::AnySystem;
 use crate::entropy::{Entropy, Owner};
 use crate::plan::Plan;
 use crate::plan::short::{CALM_DISK, CALM_ENGINE, CALM_NETWORK};
@@ -25,7 +26,7 @@ pub(crate) struct Found {
 }
 
 pub(crate) struct Search<'a> {
-    pub prober: &'a dyn Prober,
+    pub system: &'a dyn AnySystem,
     pub how: How,
     /// The same without the mutant, if one is active. A candidate must pass then.
     pub control: Option<How>,
@@ -80,7 +81,7 @@ impl Search<'_> {
     }
 
     pub(super) fn chronicle(&self) -> Option<Chronicle> {
-        (self.budget > 0).then(|| Chronicle::of(self.prober, &self.best.plan, self.how, None, false)).flatten()
+        (self.budget > 0).then(|| Chronicle::of(self.system, &self.best.plan, self.how, None, false)).flatten()
     }
 
     /// The edited plan. Later tries have other times, or another seed. `None` if the edit changes nothing, or is of no use.
@@ -118,7 +119,7 @@ impl Search<'_> {
         let mut steering = self.best.probe.patience();
         steering.until_ns = steering.until_ns.min(Some(until_ns));
         let mut cost = START_EVENTS;
-        let mut run = |how, steering| self.prober.probe(&plan, how, steering).inspect(|probe| cost += probe.course.events);
+        let mut run = |how, steering| self.system.probe(&plan, how, steering).inspect(|probe| cost += probe.course.events);
         let probe = run(self.how, steering)
             .filter(|probe| probe.cause() == self.best.probe.cause() && probe.course.end_ns <= until_ns)
             .filter(|_| self.control.is_none_or(|how| run(how, Default::default()).is_some_and(|probe| probe.failure.is_none())));

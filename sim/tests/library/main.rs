@@ -11,6 +11,8 @@ mod crashpoints;
 mod determinism;
 mod disk_conformance;
 mod driver;
+#[cfg(madsim)]
+mod joins;
 mod light_snapshots;
 mod link_faults;
 mod liveness;
@@ -23,6 +25,7 @@ mod scenario_errors;
 mod scenario_general;
 mod scenario_guide;
 mod scenario_plan;
+mod scenario_tables;
 mod scenario_written;
 mod slips;
 mod world;

@@ -137,7 +137,7 @@ impl Explorer {
             }
             let scenarios = &self.scenarios.named;
             let sweep = Sweep { scenarios, jobs: &jobs, workers: self.workers, how: How::default(), stop: &self.stop };
-            let ended = sweep.run_in_arenas(&|job| self.arena_of(*job), &Sums::new(scenarios), program().system(), self);
+            let ended = sweep.run_in_arenas(&|job| self.arena_of(*job), &Sums::new(scenarios), program().system, self);
             ended.map_err(|(name, error)| format!("{name}: {error}"))?;
             self.save();
         }
@@ -294,7 +294,7 @@ fn open_causes(folder: &Path) -> Result<BTreeMap<String, String>, Refused> {
     for file in files.map_err(|error| Refused(format!("{}: {error}", shown::path(folder))))? {
         let record = program().record(&file)?;
         if let Status::Open(_) = record.status {
-            let failure = replay::replay_on(program().system(), &record)?.judged.failure;
+            let failure = replay::replay_on(program().system, &record)?.judged.failure;
             causes.extend(failure.map(|failure| (cause(failure.property, &failure.message), file.display().to_string())));
         }
     }

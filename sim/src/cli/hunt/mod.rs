@@ -34,10 +34,9 @@ pub(super) fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
         None => {
             let base_seed = arguments.seed.unwrap_or_else(run::drawn);
             let exploration = Exploration::new(base_seed, arguments.shard.unwrap_or_default(), explored);
-            let all = if super::program::program().system().is_engine() {
-                Arenas::all_built()
-            } else {
-                Arenas::One(Default::default())
+            let all = match super::program::program().system.support().arenas {
+                [only] => Arenas::One(*only),
+                _ => Arenas::all_built(),
             };
             HuntState::new(arguments.arena.map_or(all, Arenas::One), exploration)
         }

@@ -1,0 +1,109 @@
+//! The story of a failure: the few events that have led to it.
+//!
+//! It begins at the events that the check has named, and follows their causes. Of the other events it takes only those that
+//! can have had an influence on them. Faults and rare events weigh most, and each repetition weighs less.
+//! Read next: [`chronicle`], which has all events.
+
+pub mod chronicle;
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use squall_checkers::violation::Property;
+use squall_raft::observation::RoleKind;
+
+use self::chronicle::{Chronicle, Entry, Kind};
+use crate::run::text::Seconds;
+use crate::system::Gist;
+
+const LENGTH_MIN: usize = 10;
+const LENGTH_MAX: usize = 30;
+
+/// The weight of an event that the check has named, and the least weight of one that is worth a line.
+const NAMED: u32 = 120;
+const WORTH: u32 = 25;
+
+impl Chronicle {
+    /// The place of the entry at which the run has failed.
+    pub fn violation(&self) -> Option<usize> {
+        let last = self.probe.evidence.last().and_then(|last| self.entries.iter().rposition(|entry| entry.number == Some(*last)));
+        last.filter(|at| self.entries[*at].at_ns == self.probe.failed_at_ns).or(self.entries.len().checked_sub(1))
+    }
+
+    /// The places of the story's entries, in ascending order.
+    pub fn story(&self) -> Vec<usize> {
+        let Some(end) = self.violation() else { return Vec::new() };
+        let failure = self.probe.failure.as_ref();
+        let message = failure.map_or("", |failure| &failure.message);
+        let numbers = Vec::from_iter(message.split(|c: char| !c.is_alphanumeric()).filter_map(|word| word.parse::<u64>().ok()));
+        // A stall comes from what has not happened, and a check without evidence may have compared any nodes.
+        let all_count = self.probe.evidence.is_empty() || failure.is_some_and(|it| it.property == Property::Liveness);
+        let (mut weights, mut passed_on) = (vec![0; end + 1], vec![0; end + 1]);
+        // By node: its last entry that has an influence on a named event.
+        let (mut reach, mut repeats) = (BTreeMap::new(), BTreeMap::new());
+        for (at, entry) in self.entries[..=end].iter().enumerate().rev() {
+            let is_named = at == end || entry.number.is_some_and(|number| self.probe.evidence.contains(&number));
+            let is_outside = matches!(entry.kind, Kind::Fault | Kind::Operation | Kind::Stopped);
+            if !(is_named || all_count || is_outside || reach.get(&entry.node) >= Some(&at)) {
+                continue;
+            }
+            for at in entry.cause.into_iter().chain(is_named.then_some(at)) {
+                reach.entry(self.entries[at].node).and_modify(|last: &mut usize| *last = at.max(*last)).or_insert(at);
+            }
+            let mut own = weight(entry, &numbers);
+            if own > 0 {
+                let shape =
+                    String::from_iter(entry.text.chars().filter(char::is_ascii_alphabetic).take(if is_outside { 5 } else { 12 }));
+                let seen: &mut u32 = repeats.entry((entry.node, shape)).or_default();
+                own = own.saturating_sub(*seen * if is_outside { 6 } else { 14 });
+                *seen += 1;
+            }
+            let chained = if is_named { NAMED } else { passed_on[at] };
+            // The arrival of a message says all that its sending does, and so does the end of a disk operation.
+            let is_implied = !is_named && matches!(entry.kind, Kind::Sent { .. } | Kind::Disk);
+            weights[at] = if is_implied { own } else { own.max(chained) } + u32::from(at == end);
+            if let Some(cause) = entry.cause {
+                let step = if entry.kind == Kind::DiskDone { 30 } else { 10 };
+                passed_on[cause] = passed_on[cause].max(chained.saturating_sub(step)).max(own.saturating_sub(28));
+            }
+        }
+        let mut places = Vec::from_iter(0..=end);
+        places.sort_by_key(|at| Reverse((weights[*at], *at)));
+        places.truncate(places.partition_point(|at| weights[*at] >= WORTH).clamp(LENGTH_MIN, LENGTH_MAX));
+        places.sort_unstable();
+        places
+    }
+
+    /// The story as text. A line names its nearest cause in the story, unless that is the line before.
+    pub fn story_lines(&self) -> Vec<String> {
+        let story = self.story();
+        let line = |(n, at): (usize, &usize)| {
+            let Entry { at_ns, number, text, cause, .. } = &self.entries[*at];
+            let cause = std::iter::successors(*cause, |at| self.entries[*at].cause).take(6).find(|at| story.contains(at));
+            let cause = cause.filter(|at| story[..n].last() != Some(at)).and_then(|at| self.entries[at].number);
+            let [number, cause] = [number.map(|it| format!("#{it}")), cause.map(|it| format!(" (because of #{it})"))]
+                .map(Option::unwrap_or_default);
+            format!("{} {number:<6} {text}{cause}", Seconds(*at_ns))
+        };
+        story.iter().enumerate().map(line).collect()
+    }
+}
+
+/// The weight of an entry by itself. `numbers` are those in the message of the failure.
+fn weight(entry: &Entry, numbers: &[u64]) -> u32 {
+    match entry.kind {
+        Kind::Fault => 92,
+        Kind::Observed(Gist::Role(RoleKind::Leader, _)) => 88,
+        Kind::Stopped | Kind::Observed(Gist::Truncated(_) | Gist::Replaced(..)) => 80,
+        Kind::Observed(Gist::Recovered(1.., _)) | Kind::Operation => 76,
+        Kind::Started if entry.at_ns > 0 => 50,
+        Kind::Received { is_copy: true } => 70,
+        Kind::Sent { fate, .. } if fate.lost || fate.reordered => 64,
+        Kind::Observed(Gist::Appended(_, index) | Gist::Committed(index)) if numbers.contains(&index) => 62,
+        Kind::Observed(Gist::Rare | Gist::Purged(_)) => 60,
+        Kind::Observed(Gist::Role(..)) => 48,
+        Kind::Observed(Gist::Term(_) | Gist::Appended(..) | Gist::Committed(_)) => 36,
+        Kind::Dropped | Kind::Received { .. } => 28,
+        _ => 0,
+    }
+}

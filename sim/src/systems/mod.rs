@@ -1,8 +1,0 @@
-//! The systems that a run can test: our engine ([`squall`]), and a user's protocol. [`raft`] has the checks for any Raft.
-//!
-//! Not here: the trait that they implement ([`crate::system`]).
-
-#[cfg(feature = "harness")]
-pub mod protocol;
-pub(crate) mod raft;
-pub(crate) mod squall;
