@@ -144,9 +144,14 @@ fn duplicate<I, O>(operations: &[Operation<I, O>]) -> Option<(usize, usize)> {
     if operations.is_sorted_by(|one, next| one.id < next.id) {
         return None;
     }
-    let mut ids: Vec<(u64, usize)> = operations.iter().map(|operation| operation.id).zip(0..).collect();
-    ids.sort_unstable();
-    ids.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| (pair[1].1, pair[0].1)).min()
+    first_repeated(operations.len(), &|at| operations[at].id)
+}
+
+/// The same for ids in any order.
+fn first_repeated(count: usize, id: &dyn Fn(usize) -> u64) -> Option<(usize, usize)> {
+    let mut ids: Vec<(u64, u32)> = (0..count).map(id).zip(0..).collect();
+    crate::sort::numbered(&mut ids);
+    ids.windows(2).filter(|pair| pair[0].0 == pair[1].0).map(|pair| (pair[1].1 as usize, pair[0].1 as usize)).min()
 }
 
 #[cfg(test)]

@@ -108,8 +108,10 @@ mod deprecated;
 #[cfg(feature = "format")]
 pub mod format;
 pub mod history;
+mod intern;
 pub mod linearizability;
 pub mod liveness;
+mod lookup;
 pub mod model;
 #[cfg(not(feature = "mutants"))]
 mod mutants;
@@ -118,6 +120,7 @@ pub mod mutants;
 pub mod printable;
 pub mod raft;
 pub mod recoverability;
+mod sort;
 pub mod violation;
 
 pub use history::{History, Operation, Outcome};

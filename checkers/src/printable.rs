@@ -65,9 +65,52 @@ fn escaped(text: &str, stays: impl Fn(char) -> bool) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
+/// Escapes the unprintable characters in one line of JSON. Its meaning stays the same.
+#[doc(hidden)]
+pub fn printable_json(line: String) -> String {
+    if line.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+        return line;
+    }
+    let mut escaped = String::with_capacity(line.len());
+    for character in line.chars() {
+        if is_printable(character) {
+            escaped.push(character);
+        } else {
+            character.encode_utf16(&mut [0; 2]).iter().for_each(|unit| escaped += &format!("\\u{unit:04x}"));
+        }
+    }
+    escaped
+}
+
+/// Escapes JSON so that it cannot end its element in HTML.
+#[doc(hidden)]
+pub fn embedded_json(json: &str) -> String {
+    json.replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026")
+}
+
+/// Printable text of at most this many characters. Longer text loses its middle, because growing lists differ at their end.
+#[doc(hidden)]
+pub fn cut(text: &str, characters_max: usize) -> String {
+    let text = printable(text);
+    let count = text.chars().count();
+    if count <= characters_max {
+        return text.into_owned();
+    }
+    let start = text.chars().take(characters_max / 2);
+    let end = text.chars().skip(count - characters_max / 2);
+    start.chain(std::iter::once('…')).chain(end).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn long_text_is_cut_in_the_middle() {
+        assert_eq!(cut("short", 60), "short");
+        let long = cut(&format!("{}{}", "a".repeat(300), "z".repeat(300)), 400);
+        assert_eq!(long, format!("{}…{}", "a".repeat(200), "z".repeat(200)));
+    }
 
     #[test]
     fn what_commands_hides_or_turns_is_spelled_out() {

@@ -3,6 +3,7 @@
 //! Not here: the checks themselves.
 //! Read next: [`crate::raft`], [`crate::liveness`].
 
+use crate::sort;
 use std::fmt;
 
 /// The result of a check: nothing, or a violation.
@@ -169,7 +170,11 @@ impl Violation {
     #[must_use]
     pub fn because(mut self: Box<Self>, evidence: impl IntoIterator<Item = Evidence>) -> Box<Self> {
         self.evidence.extend(evidence);
-        self.evidence.sort_by_key(|evidence| evidence.event);
+        self.in_order()
+    }
+
+    fn in_order(mut self: Box<Self>) -> Box<Self> {
+        sort::by_number(&mut self.evidence, |evidence| evidence.event);
         self.evidence.dedup();
         self
     }

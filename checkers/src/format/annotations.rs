@@ -3,7 +3,7 @@
 //! Jepsen writes each operation of its nemesis twice, at its beginning and at its end, both as `:info`.
 //! Not here: how such events are written (`edn`, `jepsen_log`).
 
-use std::collections::BTreeMap;
+use crate::lookup::Lookup;
 
 /// An event that no client caused but that is worth showing beside the operations, such as a fault.
 ///
@@ -46,31 +46,32 @@ const UNDONE_BY: [(&str, &str); 8] = [
 pub(super) struct Annotations {
     all: Vec<Annotation>,
     /// The positions of annotations that have not ended, by their source.
-    open: BTreeMap<String, usize>,
+    open: Lookup<String, Option<usize>>,
     /// The positions of faults that last, by the name of the event that undoes them.
-    lasting: BTreeMap<String, Vec<usize>>,
+    lasting: Lookup<String, Vec<usize>>,
 }
 
 impl Annotations {
     /// Records the beginning or the end of an event. `by` is not a client.
     pub fn event(&mut self, by: &str, what: &str, details: String, now: u64, line: usize) {
-        if let Some(begun) = self.open.remove(by).map(|at| &mut self.all[at]).filter(|begun| begun.what == what) {
+        let open = self.open.or_insert(by.to_owned(), None);
+        if let Some(begun) = open.take().map(|at| &mut self.all[at]).filter(|begun| begun.what == what) {
             begun.ended_at = Some(now);
             if !details.is_empty() {
                 begun.details = details;
             }
             return;
         }
-        let undone = self.lasting.remove(what).unwrap_or_default();
+        let undone = std::mem::take(self.lasting.or_insert(what.to_owned(), Vec::new()));
         undone.iter().for_each(|at| self.all[*at].undone_at = Some(now));
         let at = self.all.len();
         // An event that undoes a fault, such as a start after a kill, is not a fault itself.
         let undo = undone_by(what).filter(|_| undone.is_empty());
         let lasts = undo.is_some();
         if let Some(undo) = undo {
-            self.lasting.entry(undo).or_default().push(at);
+            self.lasting.or_insert(undo, Vec::new()).push(at);
         }
-        self.open.insert(by.to_owned(), at);
+        *open = Some(at);
         self.push(by, what, details, (now, None), lasts, line);
     }
 

@@ -7,7 +7,7 @@
 
 use super::Order;
 use super::error::Wrong;
-use std::collections::BTreeMap;
+use crate::lookup::Lookup;
 
 /// The maximum by which an event's time may lie before that of another process, in nanoseconds.
 const SWAPPED_MAX_NS: i128 = 1_000_000_000;
@@ -16,7 +16,7 @@ const SWAPPED_MAX_NS: i128 = 1_000_000_000;
 #[derive(Default)]
 pub(super) struct Clocks {
     latest: Option<i128>,
-    by_process: BTreeMap<u64, i128>,
+    by_process: Lookup<u64, i128>,
 }
 
 impl Clocks {
@@ -28,7 +28,7 @@ impl Clocks {
         order: Order,
         describe: impl Fn(i128) -> String,
     ) -> Result<(), Wrong> {
-        let last = process.and_then(|process| self.by_process.insert(process, time));
+        let last = process.map(|process| std::mem::replace(self.by_process.or_insert(process, time), time));
         if let Some(last) = last.filter(|last| time < *last) {
             return Err(Wrong::new(describe(time), format!("{}, when this process was last seen, or later", describe(last))));
         }

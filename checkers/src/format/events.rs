@@ -11,6 +11,7 @@ use super::pairs::{Invocations, Pairs};
 use super::spelling::{Asked, Named, Shape, named};
 use super::value::Value;
 use super::{FailedCas, Format, ReadOptions};
+use crate::lookup::Lookup;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
@@ -71,7 +72,7 @@ pub(super) struct Events<'m> {
     expected: usize,
     lines: Vec<usize>,
     open: BTreeMap<u64, Open>,
-    names: BTreeMap<String, u64>,
+    names: Lookup<String, u64>,
     now: u64,
     annotations: Annotations,
     /// The number of lines that are not operations of clients.
@@ -113,7 +114,7 @@ impl Events<'_> {
             return None;
         }
         let number = NAMED_FROM + self.names.len() as u64;
-        self.names.insert(name.to_owned(), number);
+        self.names.or_insert(name.to_owned(), number);
         Some(number)
     }
 
@@ -272,7 +273,7 @@ impl<'m> Runs<'m> {
             expected,
             lines: Vec::new(),
             open: BTreeMap::new(),
-            names: BTreeMap::new(),
+            names: Lookup::default(),
             now: 0,
             annotations: Annotations::default(),
             skipped: 0,
@@ -290,7 +291,7 @@ impl<'m> Runs<'m> {
         self.end()?;
         (self.events.expected, self.events.now) = (0, 0);
         self.events.open.clear();
-        self.events.names.clear();
+        self.events.names = Lookup::default();
         Ok(())
     }
 

@@ -13,7 +13,7 @@
 //! Other keys are ignored. Events of the nemesis are annotations, and so is an `info` of a process without an open operation.
 //! Not here: matching returns to invocations (`events`).
 
-use std::collections::BTreeSet;
+use crate::lookup::Lookup;
 
 use super::clocks::Clocks;
 use super::error::{Misplaced, Place, Wrong};
@@ -31,7 +31,7 @@ pub(super) struct Maps<'m> {
     times: Option<Times>,
     index: Option<i128>,
     /// The processes whose events had an index, if times give the order.
-    processes: BTreeSet<String>,
+    processes: Lookup<String, bool>,
     /// True if one of them has not begun with the index 0.
     share_indexes: bool,
     has_timed_out: bool,
@@ -60,7 +60,7 @@ impl<'m> Maps<'m> {
             times: (options.order == Order::OfTimes).then(times),
             clocks: Clocks::default(),
             index: None,
-            processes: BTreeSet::new(),
+            processes: Lookup::default(),
             share_indexes: false,
             has_timed_out: false,
             sigil: if format == Format::Edn { ":" } else { "" },
@@ -71,7 +71,7 @@ impl<'m> Maps<'m> {
     pub fn next_run(&mut self) -> Result<(), Misplaced> {
         self.clocks = Clocks::default();
         (self.index, self.share_indexes, self.has_timed_out) = (None, false, false);
-        self.processes.clear();
+        self.processes = Lookup::default();
         self.runs.next()
     }
 
@@ -179,7 +179,7 @@ impl<'m> Maps<'m> {
         if self.runs.options.order == Order::OfTimes {
             // Indexes may come in any order. If each client counts its own, the 0 of another client begins no run.
             let process = self.field(map, "process")?;
-            let is_known = !self.processes.insert(process.describe());
+            let is_known = std::mem::replace(self.processes.or_insert(process.describe(), false), true);
             if matches!(process, Value::Int(_)) {
                 // After a timeout, a client goes on under another number.
                 self.share_indexes |= !is_known && index > 0 && !self.has_timed_out;

@@ -18,6 +18,7 @@
 //! Read next: [`read`], `maps`, `events`.
 
 mod annotations;
+mod any_model;
 mod clocks;
 mod detect;
 pub mod edn;
@@ -34,6 +35,8 @@ mod other_start;
 mod packed;
 mod pairs;
 mod recording;
+#[doc(hidden)]
+pub mod report;
 mod room;
 pub mod spelling;
 mod text;
@@ -53,7 +56,6 @@ pub use recording::{Recorded, RecordedOf, Recording, RecordingOf};
 pub use untyped::{ReadError, UntypedRun, read_untyped};
 pub use value::Value;
 
-use crate::history::Operation;
 use error::Misplaced;
 use operations::{Operations, OperationsOf};
 use spelling::Spelling;
@@ -133,12 +135,11 @@ pub fn read_all<M: Spelling>(
     options: &ReadOptions,
 ) -> Result<Vec<RecordingOf<M>>, FormatError> {
     let mut operations = OperationsOf::new(model);
-    let each_bytes = size_of::<Operation<M::Input, M::Output>>();
-    runs(&mut operations, each_bytes, bytes, options).map_err(|misplaced| misplaced.in_file(file))?;
-    Ok(operations.runs)
+    runs(&mut operations, bytes, options).map_err(|misplaced| misplaced.in_file(file))?;
+    Ok(operations.into_runs())
 }
 
-fn runs(operations: &mut dyn Operations, each_bytes: usize, bytes: &[u8], options: &ReadOptions) -> Result<(), Misplaced> {
+fn runs(operations: &mut dyn Operations, bytes: &[u8], options: &ReadOptions) -> Result<(), Misplaced> {
     let bytes = packed::unpack(bytes, options.memory_bytes)?;
     let text = &*text::decode(&bytes)?;
     if text.trim().is_empty() {
@@ -149,7 +150,7 @@ fn runs(operations: &mut dyn Operations, each_bytes: usize, bytes: &[u8], option
     let format = options.format.or(guessed).ok_or_else(|| {
         Wrong::new("none of the known formats", "JSONL, EDN or Jepsen's log; a format can be asked for").at(Place::line(1))
     })?;
-    let expected = room::operations(text, format, each_bytes, options)?;
+    let expected = room::operations(text, format, operations.each_bytes(), options)?;
     let read = match format {
         Format::Jsonl => jsonl::read(operations, text, options, expected),
         Format::Edn => edn::read(operations, text, options, expected),

@@ -1,5 +1,6 @@
 //! The bundled models by name, for command lines.
 
+use super::Wrong;
 use super::spelling::{Spelling, TRANSACTIONS, initial};
 use crate::model::Model;
 use crate::model::append_list::AppendList;
@@ -123,10 +124,14 @@ struct Begun<'a, V> {
 
 impl<V: ModelVisitor> Begun<'_, V> {
     fn with<M: Spelling + Model<Key = Bytes>>(self, model: M) -> Result<V::Out, UnknownModel> {
-        let Some(text) = &self.initial else { return Ok(self.visitor.judge(&model)) };
-        match initial::with_initial(model, text) {
+        // The usual state is wrapped as well, so that the visitor is compiled only once for the model.
+        match initial::with_initial(model, self.initial.as_ref()) {
             Ok(model) => Ok(self.visitor.judge(&model)),
-            Err(wrong) => Err(UnknownModel::State { model: self.name.to_owned(), found: wrong.found, expected: wrong.expected }),
+            Err(wrong) => Err(wrong_state(self.name, wrong)),
         }
     }
+}
+
+fn wrong_state(model: &str, wrong: Wrong) -> UnknownModel {
+    UnknownModel::State { model: model.to_owned(), found: wrong.found, expected: wrong.expected }
 }

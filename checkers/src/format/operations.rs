@@ -3,11 +3,12 @@
 //! Readers handle only names and values, and are compiled once. [`OperationsOf`] is compiled once for each model.
 //! Not here: the names of operations (`spelling`), and matching returns to invocations (`events`).
 
-use super::error::{Misplaced, Wrong};
+use super::error::{Misplaced, Place, Wrong};
 use super::spelling::{Asked, Named, Spelling};
 use super::value::Value;
 use super::{Annotation, Format, Recorded, Recording, RecordingOf};
-use crate::history::{Operation, Outcome};
+use crate::history::{History, HistoryError, Operation, Outcome};
+use crate::sort::Swaps;
 
 /// The data beside the operations of a run. `witness` and `lines` have one item for each operation.
 pub(super) struct Beside {
@@ -19,6 +20,23 @@ pub(super) struct Beside {
     pub annotations: Vec<Annotation>,
 }
 
+impl Beside {
+    /// Converts an error in the history to one in the file.
+    fn locate(&self, error: &HistoryError) -> Misplaced {
+        match *error {
+            HistoryError::DuplicateId { id, first_at, found_at } => {
+                let line = |at: usize| self.lines.get(at).copied().unwrap_or_default();
+                let (first, again) = (line(first_at).min(line(found_at)), line(first_at).max(line(found_at)));
+                Wrong::new(format!("operation id {id} again"), format!("unique ids; line {first} has it")).at(Place::line(again))
+            }
+            HistoryError::ReturnBeforeInvocation { id, invoked_at, returned_at, .. } => {
+                Wrong::new(format!("operation {id} returning at {returned_at}"), format!("{invoked_at} or later"))
+                    .at(Place::line(1))
+            }
+        }
+    }
+}
+
 /// Collects the operations of one run after the other. Within a run their positions name them.
 pub(super) trait Operations {
     /// See [`Spelling::OPERATIONS`].
@@ -26,6 +44,9 @@ pub(super) trait Operations {
 
     /// See [`Spelling::EMPTY_IS_ABSENT`].
     fn empty_is_absent(&self) -> bool;
+
+    /// Returns the size of an operation.
+    fn each_bytes(&self) -> usize;
 
     /// Returns the number of operations in this run.
     fn count(&self) -> usize;
@@ -42,26 +63,69 @@ pub(super) trait Operations {
     /// Ends an operation without an answer: it failed, or its outcome is unknown.
     fn end(&mut self, place: usize, has_failed: bool, at: u64);
 
-    /// Ends the run.
-    fn end_run(&mut self, beside: Beside) -> Result<(), Misplaced>;
+    /// Sorts the operations of this run by invocation. Returns the swaps, if any were needed.
+    fn sort(&mut self) -> Option<Swaps>;
+
+    /// Makes a history of the operations of this run, and begins the next run.
+    fn seal(&mut self) -> Result<(), HistoryError>;
+
+    /// Returns an operation of the last history; `None` after the last operation.
+    fn sealed(&self, place: usize) -> Option<Operation<(), ()>>;
+
+    /// Returns the data beside each run that has ended.
+    fn besides(&mut self) -> &mut Vec<Beside>;
+}
+
+impl dyn Operations + '_ {
+    /// Ends the run. It must have an operation.
+    pub fn end_run(&mut self, mut beside: Beside) -> Result<(), Misplaced> {
+        if self.count() == 0 {
+            return Err(Wrong::new("no operation", "at least one").at(Place::line(1)));
+        }
+        if let Some(swaps) = self.sort() {
+            swaps.apply(&mut beside.witness);
+            swaps.apply(&mut beside.lines);
+        }
+        self.seal().map_err(|error| beside.locate(&error))?;
+        self.besides().push(beside);
+        Ok(())
+    }
 
     /// Adds the lines that were skipped behind the last run to that run.
-    fn skip_behind(&mut self, skipped: usize, suspect_lines: &[usize]);
+    pub fn skip_behind(&mut self, skipped: usize, suspect_lines: &[usize]) {
+        if let Some(last) = self.besides().last_mut() {
+            last.skipped += skipped;
+            last.suspect_lines.extend(suspect_lines);
+        }
+    }
 
     /// Returns an operation of the last run that ended, with its line; `None` after the last operation.
-    fn ended(&self, place: usize) -> Option<(Operation<(), ()>, usize)>;
+    pub fn ended(&mut self, place: usize) -> Option<(Operation<(), ()>, usize)> {
+        Some((self.sealed(place)?, *self.besides().last()?.lines.get(place)?))
+    }
 }
 
 /// The operations of a model.
 pub(super) struct OperationsOf<'m, M: Spelling> {
-    model: &'m M,
+    pub model: &'m M,
     operations: Vec<Operation<M::Input, M::Output>>,
-    pub runs: Vec<RecordingOf<M>>,
+    pub histories: Vec<History<M::Input, M::Output>>,
+    besides: Vec<Beside>,
 }
 
 impl<'m, M: Spelling> OperationsOf<'m, M> {
     pub fn new(model: &'m M) -> Self {
-        Self { model, operations: Vec::new(), runs: Vec::new() }
+        Self { model, operations: Vec::new(), histories: Vec::new(), besides: Vec::new() }
+    }
+
+    /// Returns the runs that have ended.
+    pub fn into_runs(self) -> Vec<RecordingOf<M>> {
+        let mut runs = Vec::new();
+        for (history, beside) in self.histories.into_iter().zip(self.besides) {
+            let Beside { format, witness, lines, skipped, suspect_lines, annotations } = beside;
+            runs.push(Recording { format, recorded: Recorded { history, witness, lines, skipped }, annotations, suspect_lines });
+        }
+        runs
     }
 }
 
@@ -72,6 +136,10 @@ impl<M: Spelling> Operations for OperationsOf<'_, M> {
 
     fn empty_is_absent(&self) -> bool {
         M::EMPTY_IS_ABSENT
+    }
+
+    fn each_bytes(&self) -> usize {
+        size_of::<Operation<M::Input, M::Output>>()
     }
 
     fn count(&self) -> usize {
@@ -101,22 +169,26 @@ impl<M: Spelling> Operations for OperationsOf<'_, M> {
         operation.returned_at = at;
     }
 
-    fn end_run(&mut self, beside: Beside) -> Result<(), Misplaced> {
-        let Beside { format, witness, lines, skipped, suspect_lines, annotations } = beside;
-        let recorded = Recorded::new(std::mem::take(&mut self.operations), witness, lines, skipped)?;
-        self.runs.push(Recording { format, recorded, annotations, suspect_lines });
+    fn sort(&mut self) -> Option<Swaps> {
+        let (count, invoked_at) = (self.count(), |at: usize| self.operations[at].invoked_at);
+        if (1..count).all(|at| invoked_at(at - 1) <= invoked_at(at)) {
+            return None;
+        }
+        let swaps = Swaps::by_number(count, &invoked_at);
+        swaps.apply(&mut self.operations);
+        Some(swaps)
+    }
+
+    fn seal(&mut self) -> Result<(), HistoryError> {
+        self.histories.push(History::new(std::mem::take(&mut self.operations))?);
         Ok(())
     }
 
-    fn skip_behind(&mut self, skipped: usize, suspect_lines: &[usize]) {
-        if let Some(last) = self.runs.last_mut() {
-            last.recorded.skipped += skipped;
-            last.suspect_lines.extend(suspect_lines);
-        }
+    fn sealed(&self, place: usize) -> Option<Operation<(), ()>> {
+        Some(self.histories.last()?.operations().get(place)?.bare())
     }
 
-    fn ended(&self, place: usize) -> Option<(Operation<(), ()>, usize)> {
-        let recorded = &self.runs.last()?.recorded;
-        Some((recorded.history.operations().get(place)?.bare(), *recorded.lines.get(place)?))
+    fn besides(&mut self) -> &mut Vec<Beside> {
+        &mut self.besides
     }
 }

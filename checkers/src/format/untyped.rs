@@ -2,16 +2,16 @@
 //!
 //! The code that depends on a model is compiled in this crate, once for each. A program that judges and shows files needs
 //! none of the models' types.
-//! Not here: the models by name ([`with_model`]), reading ([`read_all`]).
+//! Not here: the models by name ([`with_model`](super::with_model)), reading ([`read_all`](super::read_all)).
 
+use super::any_model::{SpelledHistory, with_any_model};
+use super::operations::Beside;
 use super::other_start::{self, OtherStart};
-use super::spelling::Spelling;
-use super::{Annotation, Format, FormatError, ModelVisitor, ReadOptions, RecordingOf, UnknownModel, read_all, with_model};
+use super::{Annotation, Format, FormatError, ReadOptions, UnknownModel};
 use crate::history::Operation;
-use crate::linearizability::{self, Explanation, Illegal, Limits, Progress, Verdict};
-use crate::model::Call;
+use crate::linearizability::{self, Explanation, Illegal, Limits, OfKey, Progress, Verdict};
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::cell::OnceCell;
 
 /// One run of a file. Operations are named by their positions in the history, keys by their ranks in ascending order.
 pub trait UntypedRun {
@@ -74,7 +74,7 @@ pub enum ReadError {
 ///
 /// # Errors
 ///
-/// As [`with_model`] and [`read_all`].
+/// As [`with_model`](super::with_model) and [`read_all`](super::read_all).
 ///
 /// # Example: any model
 ///
@@ -95,126 +95,105 @@ pub fn read_untyped(
     model: &str,
     initial: Option<Bytes>,
     file: &str,
-    bytes: Vec<u8>,
+    mut bytes: Vec<u8>,
     options: &ReadOptions,
     take: &mut dyn FnMut(&[&dyn UntypedRun]),
 ) -> Result<(), ReadError> {
-    Ok(with_model(model, initial, UntypedReader { name: model, file, bytes, options, take })??)
+    let (name, mut read) = (model, Ok(()));
+    with_any_model(name, initial, &mut |model| {
+        // The bytes are dropped at once, because the search may need the memory.
+        read = super::runs(model, &std::mem::take(&mut bytes), options);
+        if read.is_ok() {
+            let besides = std::mem::take(model.besides());
+            let run = |(number, beside)| FileRun::new(name, model.history(number), beside);
+            let runs: Vec<_> = besides.iter().enumerate().map(run).collect();
+            take(&runs.iter().map(|run| run as &dyn UntypedRun).collect::<Vec<_>>());
+        }
+    })?;
+    read.map_err(|misplaced| misplaced.in_file(file).into())
 }
 
-struct UntypedReader<'a> {
+struct FileRun<'a> {
     /// The name of the model.
     name: &'a str,
-    file: &'a str,
-    bytes: Vec<u8>,
-    options: &'a ReadOptions,
-    take: &'a mut dyn FnMut(&[&dyn UntypedRun]),
+    history: Box<dyn SpelledHistory + 'a>,
+    beside: &'a Beside,
+    keys: Vec<OfKey>,
+    /// The key of each operation. A check does not need it.
+    ranks: OnceCell<Vec<usize>>,
 }
 
-impl ModelVisitor for UntypedReader<'_> {
-    type Out = Result<(), FormatError>;
+impl<'a> FileRun<'a> {
+    fn new(name: &'a str, history: Box<dyn SpelledHistory + 'a>, beside: &'a Beside) -> Self {
+        Self { name, keys: history.by_key(), history, beside, ranks: OnceCell::new() }
+    }
 
-    fn judge<M: Spelling>(self, model: &M) -> Self::Out {
-        let recordings = read_all(model, self.file, &self.bytes, self.options)?;
-        // The search may need the memory.
-        drop(self.bytes);
-        let runs: Vec<RunOf<'_, M>> = recordings.iter().map(|recording| RunOf::new(self.name, model, recording)).collect();
-        (self.take)(&runs.iter().map(|run| run as &dyn UntypedRun).collect::<Vec<_>>());
-        Ok(())
+    fn describe_key(&self, of_key: &OfKey) -> String {
+        self.history.describe_key(of_key.places[0] as usize)
     }
 }
 
-struct RunOf<'a, M: Spelling> {
-    name: &'a str,
-    model: &'a M,
-    recording: &'a RecordingOf<M>,
-    numbers: BTreeMap<M::Key, usize>,
-}
-
-impl<'a, M: Spelling> RunOf<'a, M> {
-    fn new(name: &'a str, model: &'a M, recording: &'a RecordingOf<M>) -> Self {
-        let mut numbers = BTreeMap::new();
-        for operation in recording.recorded.history.operations() {
-            let key = model.partition_key(&operation.input);
-            if !numbers.contains_key(&*key) {
-                numbers.insert(key.into_owned(), 0);
-            }
-        }
-        numbers.values_mut().zip(0..).for_each(|(number, next)| *number = next);
-        Self { name, model, recording, numbers }
-    }
-
-    fn typed(&self, place: usize) -> &'a Operation<M::Input, M::Output> {
-        &self.recording.recorded.history.operations()[place]
-    }
-}
-
-impl<M: Spelling> UntypedRun for RunOf<'_, M> {
+impl UntypedRun for FileRun<'_> {
     fn format(&self) -> Format {
-        self.recording.format
+        self.beside.format
     }
 
     fn annotations(&self) -> &[Annotation] {
-        &self.recording.annotations
+        &self.beside.annotations
     }
 
     fn skipped(&self) -> usize {
-        self.recording.recorded.skipped
+        self.beside.skipped
     }
 
     fn suspect_lines(&self) -> &[usize] {
-        &self.recording.suspect_lines
+        &self.beside.suspect_lines
     }
 
     fn lines(&self) -> &[usize] {
-        &self.recording.recorded.lines
+        &self.beside.lines
     }
 
     fn operation(&self, place: usize) -> Operation<(), ()> {
-        self.typed(place).bare()
+        self.history.bare(place)
     }
 
     fn call(&self, place: usize) -> String {
-        let operation = self.typed(place);
-        self.model.describe(&operation.input, operation.outcome.output())
+        self.history.describe(place)
     }
 
     fn is_read_only(&self, place: usize) -> bool {
-        let operation = self.typed(place);
-        self.model.is_read_only(Call { input: &operation.input, output: operation.outcome.output() })
+        self.history.is_read_only(place)
     }
 
     fn key(&self, place: usize) -> usize {
-        self.numbers[&*self.model.partition_key(&self.typed(place).input)]
+        let ranks = self.ranks.get_or_init(|| {
+            let mut ranks = vec![0; self.history.len()];
+            for (rank, of_key) in self.keys.iter().enumerate() {
+                of_key.places.iter().for_each(|place| ranks[*place as usize] = rank);
+            }
+            ranks
+        });
+        ranks[place]
     }
 
     fn keys(&self) -> Vec<String> {
-        self.numbers.keys().map(|key| self.model.describe_key(key)).collect()
+        self.keys.iter().map(|of_key| self.describe_key(of_key)).collect()
     }
 
     fn check(&self, limits: Limits<'_>, watch: &mut dyn FnMut(Progress)) -> Verdict<usize> {
-        match linearizability::check_watched(self.model, &self.recording.recorded.history, limits, watch) {
-            Verdict::Ok(orders) => Verdict::Ok(orders.into_iter().map(|(key, order)| (self.numbers[&key], order)).collect()),
-            Verdict::Illegal(Illegal { key, operation, prefix }) => {
-                Verdict::Illegal(Illegal { key: self.numbers[&key], operation, prefix })
-            }
-            Verdict::Unknown { key, limit } => Verdict::Unknown { key: self.numbers[&key], limit },
-        }
+        linearizability::check_keys(&*self.history, &self.keys, &|rank| rank, None, limits, watch).expect("it never declines")
     }
 
     fn explain(&self, illegal: &Illegal<usize>, limits: Limits<'_>) -> (Explanation<usize>, String) {
-        let recorded = &self.recording.recorded;
-        let key = self.numbers.keys().nth(illegal.key).expect("the evidence is about this run").clone();
-        let typed = Illegal { key, operation: illegal.operation, prefix: illegal.prefix.clone() };
-        let explanation = linearizability::explain(self.model, &recorded.history, &typed, limits);
-        let text = explanation.text_with_lines(self.model, &recorded.history, &recorded.lines);
+        let of_key = self.keys.get(illegal.key).expect("the evidence is about this run");
+        let explanation = linearizability::explain_key(&*self.history, &of_key.places, illegal.operation, limits);
+        let text = explanation.told(&*self.history, &self.describe_key(of_key), self.lines());
         (explanation.with_key(illegal.key), text)
     }
 
     fn other_start(&self, illegal: &Illegal<usize>, limits: Limits<'_>) -> Option<OtherStart> {
-        let mut places = vec![Vec::new(); self.numbers.len()];
-        (0..self.lines().len()).for_each(|place| places[self.key(place)].push(place));
-        let of_key = |key: usize| places[key].iter().map(|place| other_start::spell(self.model, self.typed(*place))).collect();
-        other_start::find(self.name, (places.len(), illegal.key), &of_key, limits)
+        let of_key = |key: usize| self.keys[key].places.iter().map(|place| self.history.spell(*place as usize)).collect();
+        other_start::find(self.name, (self.keys.len(), illegal.key), &of_key, limits)
     }
 }

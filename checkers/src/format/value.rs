@@ -1,6 +1,7 @@
 //! A value in a file: the kinds that JSON and EDN share, and EDN's keywords.
 
 use super::number::Decimal;
+use crate::sort::{self, Swaps};
 use bytes::Bytes;
 use serde::de::{Deserialize, Deserializer, Error as _};
 use serde_json::value::RawValue;
@@ -77,7 +78,7 @@ impl Value {
             Self::List(values) => format!("[{}]", values.iter().map(Self::canonical).collect::<Vec<_>>().join(" ")),
             Self::Map(pairs) => {
                 let mut pairs: Vec<_> = pairs.iter().map(|(key, value)| key.canonical() + " " + &value.canonical()).collect();
-                pairs.sort();
+                sort::by(&mut pairs, Ord::cmp);
                 format!("{{{}}}", pairs.join(", "))
             }
         }
@@ -85,10 +86,13 @@ impl Value {
 
     /// Returns the elements of a set in one order, whichever order the file has.
     pub(super) fn set(mut elements: Vec<Self>) -> Self {
-        if elements.iter().all(|element| matches!(element, Self::Int(_))) {
-            elements.sort_unstable();
+        let number = |element: &Self| if let Self::Int(number) = element { Some(*number) } else { None };
+        if let Some(mut numbers) = elements.iter().map(number).collect::<Option<Vec<_>>>() {
+            numbers.sort_unstable();
+            elements.iter_mut().zip(numbers).for_each(|(element, number)| *element = Self::Int(number));
         } else {
-            elements.sort_by_cached_key(Self::canonical);
+            let texts: Vec<_> = elements.iter().map(Self::canonical).collect();
+            Swaps::by(texts.len(), &|one, other| texts[one].cmp(&texts[other])).apply(&mut elements);
         }
         Self::List(elements)
     }

@@ -3,7 +3,7 @@
 //! Not here: the meaning of a slot (`search`).
 //! Read next: `config`.
 
-use super::intern::mix;
+use crate::intern::mix;
 use crate::mutants::Mutant;
 
 /// A set of numbers below `W * 64`.

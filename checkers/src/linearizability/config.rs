@@ -4,8 +4,8 @@
 //! Read next: `search`.
 
 use super::bits::Bits;
-use super::intern::mix;
 use super::states::StateId;
+use crate::intern::mix;
 use crate::mutants::Mutant;
 
 /// The number of configurations in one state that a dominance test compares. Beyond it only equal ones are recognised,

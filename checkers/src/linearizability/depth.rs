@@ -9,12 +9,12 @@
 //! Not here: configuration sets (`search`).
 
 use super::bits::Bits;
-use super::intern::{Index, mix};
 use super::limits::Meter;
 use super::partition::{Event, NEVER, Partition, position};
 use super::search::Stop;
 use super::states::{Anew, StateId, States};
 use super::steps::Cut;
+use crate::intern::{Index, mix};
 use crate::mutants::Mutant;
 
 /// The progress of an order: the next event that it cannot pass, the state, and the pending operations that took effect.
@@ -157,7 +157,7 @@ impl<'p, const W: usize> Depth<'p, W> {
             return false;
         }
         let (index, tried) = (position(self.tried.len()), &self.tried);
-        self.index.insert(hash, index, |index| tried[index as usize].hash());
+        self.index.insert(hash, index, &|index| tried[index as usize].hash());
         self.tried.push(known);
         let rest = self.candidates(&place);
         self.choices.push(Choice { place, length: self.order.len(), rest, is_target_left: true });

@@ -2,8 +2,8 @@
 //!
 //! Not here: the known steps between them (`states`).
 
-use super::intern::{Index, hash_of};
 use super::states::{Fades, StateId};
+use crate::intern::{Index, hash_of};
 use crate::model::{Call, Model};
 use crate::mutants::Mutant;
 use std::hash::Hash;
@@ -73,7 +73,7 @@ impl<S: Clone + Eq + Hash> Interned<S> {
         (now, fades): (u64, &mut Fades),
     ) -> StateId {
         let hash = hash_of(&state);
-        if let Some(id) = self.index.find(hash, |id| self.states[id as usize] == state) {
+        if let Some(id) = self.find(hash, &state) {
             return id;
         }
         match rules.horizon.and_then(|horizon| rules.model.fades(horizon, &state)) {
@@ -86,9 +86,13 @@ impl<S: Clone + Eq + Hash> Interned<S> {
         }
     }
 
+    fn find(&self, hash: u64, state: &S) -> Option<StateId> {
+        self.index.find(hash, |id| self.states[id as usize] == *state)
+    }
+
     fn number<M: Model<State = S>>(&mut self, model: &M, state: S, into: (u64, StateId), fades: &mut Fades) -> StateId {
         let hash = hash_of(&state);
-        if let Some(id) = self.index.find(hash, |id| self.states[id as usize] == state) {
+        if let Some(id) = self.find(hash, &state) {
             return id;
         }
         self.add(model, (state, hash), into, fades)
@@ -107,7 +111,7 @@ impl<S: Clone + Eq + Hash> Interned<S> {
         self.states.push(state);
         fades.push(into);
         let states = &self.states;
-        self.index.insert(hash, id, |id| hash_of(&states[id as usize]));
+        self.index.insert(hash, id, &|id| hash_of(&states[id as usize]));
         id
     }
 

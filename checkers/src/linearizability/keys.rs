@@ -2,13 +2,11 @@
 //!
 //! Not here: the use of the operations on one key (`partition`).
 
-use super::intern::{Index, hash_of};
 use super::partition::position;
-use crate::history::{History, Outcome};
-use crate::model::Model;
+use crate::intern::{Index, hash_of};
 use crate::mutants::Mutant;
+use crate::sort::Swaps;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::hash::Hash;
 
 /// Keys in the order in which they first occurred.
@@ -32,7 +30,7 @@ impl<K: Clone + Eq + Hash> Keys<K> {
         let hash = if is_one { 0 } else { hash_of(&*key) };
         let number = index.find(hash, |known| is_one || keys[known as usize] == *key).unwrap_or_else(|| {
             let new = position(keys.len());
-            index.insert(hash, new, |known| hash_of(&keys[known as usize]));
+            index.insert(hash, new, &|known| hash_of(&keys[known as usize]));
             keys.push(key.into_owned());
             new
         });
@@ -45,18 +43,42 @@ impl<K: Clone + Eq + Hash> Keys<K> {
     }
 }
 
-/// Returns the positions of the operations that may have had an effect, by their key.
-pub(super) fn by_key<M: Model>(model: &M, history: &History<M::Input, M::Output>) -> BTreeMap<M::Key, Vec<u32>> {
-    let mut keys = Keys::default();
-    let mut places: Vec<Vec<u32>> = Vec::new();
-    for (place, operation) in (0..).zip(history.operations()) {
-        if operation.outcome != Outcome::Fail {
-            let number = keys.number(model.partition_key(&operation.input));
-            if number == places.len() {
-                places.push(Vec::new());
-            }
-            places[number].push(place);
-        }
+/// The operations on one key. There is at least one.
+#[derive(Debug, Default)]
+pub(crate) struct OfKey {
+    /// Their positions in the history.
+    pub places: Vec<u32>,
+    /// The number of those that did not fail.
+    pub judged: usize,
+}
+
+/// Groups the operations of a history, one after the other.
+pub(super) struct Grouping<K> {
+    keys: Keys<K>,
+    groups: Vec<OfKey>,
+    next_place: u32,
+}
+
+impl<K: Clone + Ord + Hash> Grouping<K> {
+    pub(super) fn new() -> Self {
+        Self { keys: Keys::default(), groups: Vec::new(), next_place: 0 }
     }
-    keys.into_vec().into_iter().zip(places).collect()
+
+    pub(super) fn add(&mut self, key: Cow<'_, K>, has_failed: bool) {
+        let number = self.keys.number(key);
+        if number == self.groups.len() {
+            self.groups.push(OfKey::default());
+        }
+        let group = &mut self.groups[number];
+        group.places.push(self.next_place);
+        group.judged += usize::from(!has_failed);
+        self.next_place += 1;
+    }
+
+    /// Returns the groups, with keys in ascending order.
+    pub(super) fn sorted(mut self) -> Vec<OfKey> {
+        let keys = self.keys.into_vec();
+        Swaps::by(keys.len(), &|one, other| keys[one].cmp(&keys[other])).apply(&mut self.groups);
+        self.groups
+    }
 }

@@ -6,15 +6,15 @@
 //! is returned only if a limit was hit, and [`Verdict::Ok`] only with an order that was replayed.
 //!
 //! Not here: histories (`history`), the meaning of operations (`model`).
-//! Read next: `object`, `algorithm`.
+//! Read next: `any_history`, `object`, `algorithm`.
 
 mod algorithm;
+mod any_history;
 mod bits;
 mod config;
 mod decrease;
 mod depth;
 mod explain;
-mod intern;
 mod interned;
 mod keys;
 mod limits;
@@ -32,10 +32,13 @@ use crate::history::History;
 use crate::model::Model;
 pub use algorithm::Algorithm;
 use algorithm::Found;
+pub(crate) use any_history::{AnyHistory, HistoryOf};
+#[cfg(feature = "format")]
+pub(crate) use explain::explain_key;
 pub use explain::{Answer, Core, Explanation, Reached, Relation, Source, explain};
-use keys::by_key;
+pub(crate) use keys::OfKey;
 pub use limits::{Limit, Limits, PENDING_MAX, Time};
-use object::{Object, ObjectOf};
+use object::Object;
 use std::collections::BTreeMap;
 pub use stream::{SoFar, Stream, StreamError};
 pub use witness::verify_witness;
@@ -128,6 +131,13 @@ pub struct Progress {
     pub of_operations: usize,
 }
 
+impl Progress {
+    fn before(keys: &[OfKey]) -> Self {
+        let of_keys = keys.iter().filter(|of_key| 0 < of_key.judged).count();
+        Self { keys: 0, of_keys, operations: 0, of_operations: keys.iter().map(|of_key| of_key.judged).sum() }
+    }
+}
+
 /// The same as [`check`]. It calls `watch` with its progress, at first and after each key.
 ///
 /// # Panics
@@ -137,10 +147,9 @@ pub fn check_watched<M: Model>(
     model: &M,
     history: &History<M::Input, M::Output>,
     limits: Limits<'_>,
-    watch: impl FnMut(Progress),
+    mut watch: impl FnMut(Progress),
 ) -> Verdict<M::Key> {
-    let judge = |object: &dyn Object| Some(algorithm::judge(object, limits));
-    check_each(model, history, &judge, watch).expect("it never declines")
+    check_typed(model, history, None, limits, &mut watch).expect("it never declines")
 }
 
 /// Judges a history by one algorithm only; `None` if it declines. [`check`] chooses the algorithm itself.
@@ -150,44 +159,61 @@ pub fn check_by<M: Model>(
     history: &History<M::Input, M::Output>,
     limits: Limits<'_>,
 ) -> Option<Verdict<M::Key>> {
-    check_each(model, history, &|object| algorithm::judge_by(algorithm, object, limits), |_| {})
+    check_typed(model, history, Some(algorithm), limits, &mut |_| {})
 }
 
-/// Judges each object; `None` as soon as `judge` declines one.
-fn check_each<M: Model>(
+fn check_typed<M: Model>(
     model: &M,
     history: &History<M::Input, M::Output>,
-    judge: &dyn Fn(&dyn Object) -> Option<Found>,
-    mut watch: impl FnMut(Progress),
+    only: Option<Algorithm>,
+    limits: Limits<'_>,
+    watch: &mut dyn FnMut(Progress),
 ) -> Option<Verdict<M::Key>> {
+    let history = HistoryOf::new(model, history);
+    let keys = history.by_key();
+    let key = |rank: usize| model.partition_key(&history.operations[keys[rank].places[0] as usize].input).into_owned();
+    check_keys(&history, &keys, &key, only, limits, watch)
+}
+
+/// Judges each object; `None` as soon as the `only` algorithm declines one. `key` names a key by its position in `keys`.
+pub(crate) fn check_keys<K: Ord>(
+    history: &dyn AnyHistory,
+    keys: &[OfKey],
+    key: &dyn Fn(usize) -> K,
+    only: Option<Algorithm>,
+    limits: Limits<'_>,
+    watch: &mut dyn FnMut(Progress),
+) -> Option<Verdict<K>> {
     let mut orders = BTreeMap::new();
     let mut undecided = None;
-    let places = by_key(model, history);
-    let of_operations = places.values().map(Vec::len).sum();
-    let mut progress = Progress { keys: 0, of_keys: places.len(), operations: 0, of_operations };
+    let mut progress = Progress::before(keys);
     watch(progress);
-    for (key, places) in places {
-        let object = ObjectOf::new(model, history.operations(), &places);
-        match judge(&object)? {
+    for (rank, of_key) in keys.iter().enumerate().filter(|(_, of_key)| 0 < of_key.judged) {
+        let object = &*history.object(&of_key.places);
+        let found = match only {
+            Some(algorithm) => algorithm::judge_by(algorithm, object, limits)?,
+            None => algorithm::judge(object, limits),
+        };
+        match found {
             Found::Order(order) => {
-                orders.insert(key, order.into_iter().map(|operation| object.id(operation)).collect());
+                orders.insert(key(rank), object.ids(&order));
             }
             Found::Dead(operation) => {
-                let prefix = returned_with(&object, operation);
-                return Some(Verdict::Illegal(Illegal { key, operation: object.id(operation), prefix }));
+                let prefix = returned_with(object, operation);
+                return Some(Verdict::Illegal(Illegal { key: key(rank), operation: object.id(operation), prefix }));
             }
-            Found::Limit(limit) => undecided = undecided.or(Some(Verdict::Unknown { key, limit })),
+            Found::Limit(limit) => undecided = undecided.or(Some((rank, limit))),
         }
         progress.keys += 1;
-        progress.operations += places.len();
+        progress.operations += of_key.judged;
         watch(progress);
     }
-    Some(undecided.unwrap_or(Verdict::Ok(orders)))
+    Some(undecided.map_or(Verdict::Ok(orders), |(rank, limit)| Verdict::Unknown { key: key(rank), limit }))
 }
 
 /// Returns the evidence: the operations that had returned before this one, and this one.
 fn returned_with(object: &dyn Object, operation: u32) -> Vec<u64> {
     let partition = object.partition();
     let count = partition.returned().take_while(|returned| *returned != operation).count();
-    partition.returned().take(count + 1).map(|returned| object.bare(returned).id).collect()
+    partition.returned().take(count + 1).map(|returned| object.id(returned)).collect()
 }

@@ -4,11 +4,11 @@
 //! Not here: the search for an order (`algorithm`).
 //! Read next: `partition`, `states`.
 
-use super::intern::{Index, hash_of};
 use super::interned::{Interned, Rules};
 use super::partition::{Partition, Spans, position};
 use super::states::{Anew, Fades, Machine, Restart, StateId};
 use crate::history::{Operation, Outcome};
+use crate::intern::{Index, hash_of};
 use crate::model::{Access, Call, Membership, Model, Queueing, Use, Value};
 use crate::mutants::Mutant;
 use std::rc::Rc;
@@ -21,36 +21,39 @@ pub(super) type Bare = Operation<(), ()>;
 
 /// The values that may leave a queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Leaves {
+pub(crate) enum Leaves {
     Oldest,
     Any,
 }
 
 /// The interface of an object for the algorithms. Operations are named by their positions in [`Partition::ops`].
-pub(super) trait Object {
+pub(crate) trait Object {
     /// Returns the intervals in which its operations were pending.
     fn partition(&self) -> &Partition;
 
     /// Returns an operation without its input and output.
     fn bare(&self, operation: u32) -> Bare;
 
-    /// Returns a number for each operation; equal for equal inputs with equal answers.
-    fn numbers(&self) -> Vec<u32>;
+    /// Returns the id of an operation.
+    fn id(&self, operation: u32) -> u64;
+
+    /// Returns the hash of an operation's input and answer.
+    fn hash(&self, operation: u32) -> u64;
+
+    /// Returns whether two operations have equal inputs with equal answers.
+    fn are_equal(&self, one: u32, other: u32) -> bool;
 
     /// Returns the value of the object before any access.
     fn initial_value(&self) -> Value<'_>;
 
-    /// Returns all operations in the form of [`Model::access`]; `None` if one does not have that form.
-    fn accesses(&self) -> Option<Vec<Access<'_>>>;
-
-    /// Returns one operation in that form.
+    /// Returns an operation in the form of [`Model::access`]; `None` if it does not have that form.
     fn access(&self, operation: u32) -> Option<Access<'_>>;
 
-    /// Returns all operations in the form of [`Model::queueing`], or of [`Model::queueing_unordered`].
-    fn queueings(&self, leaves: Leaves) -> Option<Vec<Queueing<'_>>>;
+    /// Returns an operation in the form of [`Model::queueing`], or of [`Model::queueing_unordered`].
+    fn queueing(&self, operation: u32, leaves: Leaves) -> Option<Queueing<'_>>;
 
-    /// Returns all operations in the form of [`Model::membership`].
-    fn memberships(&self) -> Option<Vec<Membership<'_>>>;
+    /// Returns an operation in the form of [`Model::membership`].
+    fn membership(&self, operation: u32) -> Option<Membership<'_>>;
 
     /// Returns the object before any operation, with knowledge of the rest of the history.
     fn machine(&self) -> Anew<'_>;
@@ -68,6 +71,42 @@ pub(super) trait Object {
     /// Returns a part of the history: these operations, each with whether its answer counts. Without an answer it may
     /// have had no effect.
     fn part(&self, operations: &[(u32, bool)]) -> Box<dyn Object + '_>;
+}
+
+impl dyn Object + '_ {
+    /// Returns the ids of these operations.
+    pub(super) fn ids(&self, operations: &[u32]) -> Vec<u64> {
+        operations.iter().map(|operation| self.id(*operation)).collect()
+    }
+
+    /// Returns a number for each operation; equal for equal inputs with equal answers.
+    pub(super) fn numbers(&self) -> Vec<u32> {
+        let count = self.partition().ops.len();
+        let mut index = Index::with_capacity(count);
+        let number = |place| {
+            let hash = self.hash(place);
+            index.find(hash, |other| self.are_equal(other, place)).unwrap_or_else(|| {
+                index.insert(hash, place, &|other| self.hash(other));
+                place
+            })
+        };
+        (0..position(count)).map(number).collect()
+    }
+
+    /// Returns all operations in some form; `None` if one does not have it.
+    pub(super) fn all<T>(&self, form: impl Fn(u32) -> Option<T>) -> Option<Vec<T>> {
+        let count = self.partition().ops.len();
+        let mut all = Vec::new();
+        for operation in 0..position(count) {
+            let formed = form(operation)?;
+            // Most forms fail at the first operation, and need no memory.
+            if operation == 0 {
+                all.reserve_exact(count);
+            }
+            all.push(formed);
+        }
+        Some(all)
+    }
 }
 
 /// An operation that may have had an effect or saw one.
@@ -97,30 +136,41 @@ pub(super) struct ObjectOf<'a, M: Model> {
 
 impl<'a, M: Model> ObjectOf<'a, M> {
     /// Collects the operations at these positions of a history. They must be on the same object.
-    pub(super) fn new(model: &'a M, operations: &'a [OperationOf<M>], places: &[u32]) -> Self {
-        let operations = places.iter().map(|place| &operations[*place as usize]);
-        let known = operations.filter(|operation| !matches!(operation.outcome, Outcome::Fail)).map(Known::new);
-        Self::of(model, places.len(), known)
+    pub(super) fn at(model: &'a M, operations: &'a [OperationOf<M>], places: &[u32]) -> Box<Self> {
+        let mut ops = Vec::with_capacity(places.len());
+        for place in places {
+            ops.push(Known { operation: &operations[*place as usize], is_answered: true });
+        }
+        Self::of(model, ops)
     }
 
-    /// Drops reads without an answer, because they carry no information.
-    fn of(model: &'a M, count: usize, known: impl Iterator<Item = Known<'a, M>>) -> Self {
-        let mut ops = Vec::with_capacity(count);
-        let mut spans = Spans::with_capacity(count);
-        for known in known {
-            let read_only = model.is_read_only(known.call());
+    /// Drops failed operations and reads without an answer, because they carry no information. An operation in `ops`
+    /// stays answered only if it has an answer.
+    fn of(model: &'a M, mut ops: Vec<Known<'a, M>>) -> Box<Self> {
+        let mut spans = Spans::with_capacity(ops.len());
+        let mut kept = 0;
+        for at in 0..ops.len() {
+            let Known { operation, is_answered } = ops[at];
+            let known = match operation.outcome {
+                Outcome::Ok(_) => Known { operation, is_answered },
+                Outcome::Unknown => Known { operation, is_answered: false },
+                Outcome::Fail => continue,
+            };
+            let read_only = model.is_read_only(Known::<M>::call(&known));
             if known.is_answered || !(read_only || Mutant::UnknownMeansNever.is_active()) {
-                let Operation { invoked_at, returned_at, .. } = *known.operation;
-                spans.add(invoked_at, known.is_answered.then_some(returned_at), read_only);
-                ops.push(known);
+                spans.add(operation.invoked_at, known.is_answered.then_some(operation.returned_at), read_only);
+                ops[kept] = known;
+                kept += 1;
             }
         }
-        Self { model, ops, partition: spans.partition() }
+        ops.truncate(kept);
+        Box::new(Self { model, ops, partition: spans.partition() })
     }
 
-    /// Returns the id of an operation.
-    pub(super) fn id(&self, operation: u32) -> u64 {
-        self.ops[operation as usize].operation.id
+    /// Returns the parts in which equal operations are equal.
+    fn compared(&self, operation: u32) -> (&M::Input, Option<&M::Output>) {
+        let Call { input, output } = self.call(operation);
+        (input, if Mutant::EqualWhateverTheAnswer.is_active() { None } else { output })
     }
 
     fn call(&self, operation: u32) -> Call<'a, M::Input, M::Output> {
@@ -128,6 +178,7 @@ impl<'a, M: Model> ObjectOf<'a, M> {
     }
 
     /// Returns the state of the object before any operation.
+    #[inline(never)]
     fn init(&self) -> M::State {
         // Without an operation the key is unknown, and the state does not matter.
         let first = self.ops.first();
@@ -136,10 +187,8 @@ impl<'a, M: Model> ObjectOf<'a, M> {
 
     /// Returns the model's knowledge of the rest of the history at each return.
     fn horizon(&self) -> M::Horizon {
-        let returned =
-            (1..).zip(self.partition.returned()).map(|(returns, operation)| Use { call: self.call(operation), returns });
-        let unknown = self.ops.iter().filter(|op| !op.is_answered);
-        let uses: Vec<_> = returned.chain(unknown.map(|op| Use { call: op.call(), returns: u64::MAX })).collect();
+        let mut uses = Vec::with_capacity(self.ops.len());
+        self.partition.by_return(&mut |operation, returns| uses.push(Use { call: self.call(operation), returns }));
         self.model.horizon(&uses)
     }
 }
@@ -153,21 +202,16 @@ impl<M: Model> Object for ObjectOf<'_, M> {
         self.ops[operation as usize].operation.bare()
     }
 
-    fn numbers(&self) -> Vec<u32> {
-        let mut index = Index::with_capacity(self.ops.len());
-        let told = |place: u32| {
-            let Call { input, output } = self.call(place);
-            (input, output.filter(|_| !Mutant::EqualWhateverTheAnswer.is_active()))
-        };
-        let hash = |place: u32| hash_of(&told(place));
-        let number = |place| {
-            let is_equal = |other: u32| told(other) == told(place);
-            index.find(hash(place), is_equal).unwrap_or_else(|| {
-                index.insert(hash(place), place, hash);
-                place
-            })
-        };
-        (0..position(self.ops.len())).map(number).collect()
+    fn id(&self, operation: u32) -> u64 {
+        self.ops[operation as usize].operation.id
+    }
+
+    fn hash(&self, operation: u32) -> u64 {
+        hash_of(&self.compared(operation))
+    }
+
+    fn are_equal(&self, one: u32, other: u32) -> bool {
+        self.compared(one) == self.compared(other)
     }
 
     fn initial_value(&self) -> Value<'_> {
@@ -176,23 +220,19 @@ impl<M: Model> Object for ObjectOf<'_, M> {
         first.map_or_else(|| self.model.initial_value(), of)
     }
 
-    fn accesses(&self) -> Option<Vec<Access<'_>>> {
-        self.ops.iter().map(|op| self.model.access(op.call())).collect()
-    }
-
     fn access(&self, operation: u32) -> Option<Access<'_>> {
         self.model.access(self.call(operation))
     }
 
-    fn queueings(&self, leaves: Leaves) -> Option<Vec<Queueing<'_>>> {
+    fn queueing(&self, operation: u32, leaves: Leaves) -> Option<Queueing<'_>> {
         match leaves {
-            Leaves::Oldest => self.ops.iter().map(|op| self.model.queueing(op.call())).collect(),
-            Leaves::Any => self.ops.iter().map(|op| self.model.queueing_unordered(op.call())).collect(),
+            Leaves::Oldest => self.model.queueing(self.call(operation)),
+            Leaves::Any => self.model.queueing_unordered(self.call(operation)),
         }
     }
 
-    fn memberships(&self) -> Option<Vec<Membership<'_>>> {
-        self.ops.iter().map(|op| self.model.membership(op.call())).collect()
+    fn membership(&self, operation: u32) -> Option<Membership<'_>> {
+        self.model.membership(self.call(operation))
     }
 
     fn machine(&self) -> Anew<'_> {
@@ -201,11 +241,16 @@ impl<M: Model> Object for ObjectOf<'_, M> {
     }
 
     fn is_explained_by(&self, order: &[u32]) -> bool {
-        let mut times = vec![0_u8; self.ops.len()];
-        order.iter().for_each(|index| times[*index as usize] = times[*index as usize].saturating_add(1));
-        let complete = self.ops.iter().zip(times).all(|(op, times)| times == 1 || (times == 0 && !op.is_answered));
         let mut object = Replayed::new(self.init());
-        complete && order.iter().all(|index| object.takes(self.model, &self.ops[*index as usize]))
+        let mut missing = self.ops.iter().filter(|op| op.is_answered).count();
+        for operation in order {
+            let known = &self.ops[*operation as usize];
+            missing = missing.saturating_sub(known.is_answered.into());
+            if !object.takes(self.model, known) {
+                return false;
+            }
+        }
+        missing == 0 && are_distinct(order, self.ops.len())
     }
 
     fn state_after(&self, order: &[u32]) -> Option<String> {
@@ -218,12 +263,19 @@ impl<M: Model> Object for ObjectOf<'_, M> {
     }
 
     fn part(&self, operations: &[(u32, bool)]) -> Box<dyn Object + '_> {
-        let known = operations.iter().map(|(place, is_answered)| {
+        let mut ops = Vec::with_capacity(operations.len());
+        for (place, is_answered) in operations {
             let known = &self.ops[*place as usize];
-            Known { operation: known.operation, is_answered: known.is_answered && *is_answered }
-        });
-        Box::new(ObjectOf::of(self.model, operations.len(), known))
+            ops.push(Known { operation: known.operation, is_answered: known.is_answered && *is_answered });
+        }
+        Self::of(self.model, ops)
     }
+}
+
+/// Returns whether no operation occurs twice. All are below `count`.
+fn are_distinct(order: &[u32], count: usize) -> bool {
+    let mut occurred = vec![false; count];
+    order.iter().all(|operation| !std::mem::replace(&mut occurred[*operation as usize], true))
 }
 
 /// An object on which operations take effect one by one.

@@ -4,13 +4,14 @@
 //! Read next: `search`.
 
 use crate::mutants::Mutant;
+use crate::sort;
 
 /// Stands for the return of an operation that never returned.
 pub(super) const NEVER: u32 = u32::MAX;
 
 /// An operation that may have had an effect or saw one.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Op {
+pub(crate) struct Op {
     /// The position of its invocation among the events.
     pub invoked: u32,
     /// The position of its return among the events. [`NEVER`]: its outcome is unknown, so it may take effect at any time,
@@ -22,14 +23,14 @@ pub(super) struct Op {
 
 /// An event, with the operation's position in [`Partition::ops`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Event {
+pub(crate) enum Event {
     Invoke(u32),
     Return(u32),
 }
 
 /// The relevant operations on one object.
 #[derive(Debug)]
-pub(super) struct Partition {
+pub(crate) struct Partition {
     pub ops: Vec<Op>,
     /// By time. Of simultaneous events invocations come first, which makes the operations concurrent.
     pub events: Vec<Event>,
@@ -42,6 +43,12 @@ impl Partition {
             Event::Return(index) => Some(*index),
             Event::Invoke(_) => None,
         })
+    }
+
+    /// Visits each operation with the rank of its return, counted from 1. Those without a return come last, with `u64::MAX`.
+    pub(super) fn by_return(&self, visit: &mut dyn FnMut(u32, u64)) {
+        self.returned().zip(1..).for_each(|(operation, rank)| visit(operation, rank));
+        (0..).zip(&self.ops).filter(|(_, op)| op.returned == NEVER).for_each(|(operation, _)| visit(operation, u64::MAX));
     }
 
     /// Finds the first return after which there is no order: its position among the events, and its operation. The whole
@@ -96,8 +103,8 @@ impl Spans {
     /// Merges invocations and returns. Each list is mostly in order already.
     pub(super) fn partition(self) -> Partition {
         let Self { mut ops, mut invokes, mut returns } = self;
-        invokes.sort();
-        returns.sort();
+        sort::numbered(&mut invokes);
+        sort::numbered(&mut returns);
         let mut events = Vec::with_capacity(invokes.len() + returns.len());
         let mut invokes = invokes.into_iter().peekable();
         for (time, index) in returns {

@@ -169,7 +169,7 @@ impl<const W: usize> Slots<W> {
 
 impl<const W: usize> Slots<W> {
     /// Gives an invoked operation a slot.
-    pub(super) fn occupy(&mut self, machine: &(impl Machine + ?Sized), pending: Pending, is_unknown: bool) -> usize {
+    pub(super) fn occupy(&mut self, machine: &dyn Machine, pending: Pending, is_unknown: bool) -> usize {
         let slot = self.vacant.pop().unwrap_or_else(|| {
             assert!(self.slots.len() < W * 64, "the sets are wide enough for what is pending");
             self.slots.push(None);
@@ -199,13 +199,7 @@ impl<const W: usize> Slots<W> {
         slot
     }
 
-    pub(super) fn step(
-        &self,
-        states: &mut States,
-        machine: &mut (impl Machine + ?Sized),
-        from: StateId,
-        slot: usize,
-    ) -> Option<StateId> {
+    pub(super) fn step(&self, states: &mut States, machine: &mut dyn Machine, from: StateId, slot: usize) -> Option<StateId> {
         let Pending { operation, number, .. } = *self.at(slot);
         states.step(machine, from, (number, operation), self.now)
     }
@@ -217,7 +211,7 @@ impl<const W: usize> Slots<W> {
     pub(super) fn take(
         &self,
         states: &mut States,
-        machine: &mut (impl Machine + ?Sized),
+        machine: &mut dyn Machine,
         from: &Config<W>,
         slot: usize,
         target: usize,
@@ -237,7 +231,7 @@ impl<const W: usize> Slots<W> {
     pub(super) fn take_effect(
         &self,
         states: &mut States,
-        machine: &mut (impl Machine + ?Sized),
+        machine: &mut dyn Machine,
         config: &mut Config<W>,
         slot: usize,
         state: StateId,
@@ -260,7 +254,7 @@ impl<const W: usize> Slots<W> {
     fn leads_on(
         &self,
         states: &mut States,
-        machine: &mut (impl Machine + ?Sized),
+        machine: &mut dyn Machine,
         from: &Config<W>,
         slot: usize,
         state: StateId,
@@ -283,7 +277,7 @@ impl<const W: usize> Slots<W> {
     pub(super) fn settle_all(
         &self,
         states: &mut States,
-        machine: &mut (impl Machine + ?Sized),
+        machine: &mut dyn Machine,
         config: &mut Config<W>,
         witness: &mut impl Witness,
     ) {
@@ -296,7 +290,7 @@ impl<const W: usize> Slots<W> {
     pub(super) fn settle(
         &self,
         states: &mut States,
-        machine: &mut (impl Machine + ?Sized),
+        machine: &mut dyn Machine,
         config: &mut Config<W>,
         slot: usize,
         witness: &mut impl Witness,

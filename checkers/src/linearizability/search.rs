@@ -51,7 +51,7 @@ pub(super) struct Frontier<const W: usize> {
 
 impl<const W: usize> Frontier<W> {
     /// The frontier before all events. It has room for the steps of this many operations.
-    pub(super) fn new(machine: &mut (impl Machine + ?Sized), operations: usize, steps: Option<Steps>) -> Self {
+    pub(super) fn new(machine: &mut dyn Machine, operations: usize, steps: Option<Steps>) -> Self {
         let slots = Slots::new(1);
         let mut states = States::new(operations);
         let configs = vec![Config::start(states.start(machine, slots.now))];
@@ -64,7 +64,7 @@ impl<const W: usize> Frontier<W> {
         configs + steps + self.states.bytes() + self.slots.bytes() + self.seen.bytes() + self.next.bytes()
     }
 
-    pub(super) fn invoke(&mut self, machine: &mut (impl Machine + ?Sized), pending: Pending, is_unknown: bool) {
+    pub(super) fn invoke(&mut self, machine: &mut dyn Machine, pending: Pending, is_unknown: bool) {
         let slot = self.slots.occupy(machine, pending, is_unknown);
         for config in &mut self.configs {
             config.add(slot, is_unknown);
@@ -78,12 +78,7 @@ impl<const W: usize> Frontier<W> {
     }
 
     /// Lets the pending operation with this position in the history return; `false` if it cannot.
-    pub(super) fn give_back(
-        &mut self,
-        machine: &mut (impl Machine + ?Sized),
-        index: u32,
-        meter: &mut Meter<'_>,
-    ) -> Result<bool, Halt> {
+    pub(super) fn give_back(&mut self, machine: &mut dyn Machine, index: u32, meter: &mut Meter<'_>) -> Result<bool, Halt> {
         let slot = self.slots.slot_of(index);
         self.close(machine, slot, meter)?;
         if self.done.is_empty() {
@@ -110,7 +105,7 @@ impl<const W: usize> Frontier<W> {
     }
 
     /// Collects in `done` all different configurations in which `target` took effect or may have.
-    fn close(&mut self, machine: &mut (impl Machine + ?Sized), target: usize, meter: &mut Meter<'_>) -> Result<(), Halt> {
+    fn close(&mut self, machine: &mut dyn Machine, target: usize, meter: &mut Meter<'_>) -> Result<(), Halt> {
         self.done.clear();
         self.work.clear();
         self.seen.reset(self.slots.inert);
@@ -134,7 +129,7 @@ impl<const W: usize> Frontier<W> {
     }
 
     /// Continues with each pending operation, if that may lead to `target`.
-    fn continue_by_one(&mut self, machine: &mut (impl Machine + ?Sized), from: &Config<W>, target: usize) {
+    fn continue_by_one(&mut self, machine: &mut dyn Machine, from: &Config<W>, target: usize) {
         for slot in self.slots.candidates(from).iter() {
             let Some(mut next) = self.slots.take(&mut self.states, machine, from, slot, target) else { continue };
             if let Some(steps) = &mut self.steps {
@@ -164,7 +159,7 @@ impl<const W: usize> Slots<W> {
     pub(super) fn pass(
         &self,
         states: &mut States,
-        machine: &mut (impl Machine + ?Sized),
+        machine: &mut dyn Machine,
         config: &mut Config<W>,
         slot: usize,
         witness: &mut impl super::pending::Witness,

@@ -5,7 +5,7 @@
 //! Not here: the choice of steps (`search`), the states themselves (`interned`).
 //! Read next: `pending`.
 
-use super::intern::mix;
+use crate::intern::mix;
 use crate::mutants::Mutant;
 
 /// The number of a state, in the order in which the states were first reached.
@@ -15,7 +15,7 @@ pub(super) type StateId = u32;
 pub(super) type Fades = Vec<(u64, StateId)>;
 
 /// The interface of an object for the searches. Operations have the numbers of [`super::pending::Pending::operation`].
-pub(super) trait Machine {
+pub(crate) trait Machine {
     /// Returns the number of the initial state.
     fn start(&mut self, now: u64, fades: &mut Fades) -> StateId;
 
@@ -33,7 +33,7 @@ pub(super) trait Machine {
 }
 
 /// A machine that can begin anew, for searches that go over a part of the history again.
-pub(super) trait Restart<'p>: Machine {
+pub(crate) trait Restart<'p>: Machine {
     /// See [`crate::model::Model::inert_from`].
     fn inert_from(&self, operation: u32) -> u64;
 
@@ -84,7 +84,7 @@ impl States {
     }
 
     /// Returns the initial state, or the state that it has faded into.
-    pub(super) fn start(&mut self, machine: &mut (impl Machine + ?Sized), now: u64) -> StateId {
+    pub(super) fn start(&mut self, machine: &mut dyn Machine, now: u64) -> StateId {
         machine.start(now, &mut self.fades)
     }
 
@@ -98,7 +98,7 @@ impl States {
     /// Operations with the same number must be equal.
     pub(super) fn step(
         &mut self,
-        machine: &mut (impl Machine + ?Sized),
+        machine: &mut dyn Machine,
         from: StateId,
         (number, operation): (u32, u32),
         now: u64,

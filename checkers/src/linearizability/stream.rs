@@ -262,14 +262,67 @@ impl<M: Model> Machine for View<'_, M> {
     }
 }
 
+/// The search on one key. It does not depend on the model, so it is compiled only once.
+struct KeySearch {
+    frontier: Frontier<WORDS>,
+    /// Numbers of the operations that are pending in the frontier, by id.
+    numbers: Vec<(u64, u32)>,
+    next_number: u32,
+}
+
+// A derived implementation would be compiled again in each crate that has a stream.
+impl Clone for KeySearch {
+    fn clone(&self) -> Self {
+        Self { frontier: self.frontier.clone(), numbers: self.numbers.clone(), ..*self }
+    }
+}
+
+impl KeySearch {
+    fn new(machine: &mut dyn Machine) -> Self {
+        Self { frontier: Frontier::new(machine, 0, None), numbers: Vec::new(), next_number: 0 }
+    }
+
+    /// Returns the number of an equal pending operation, or else a fresh one.
+    fn number(&mut self, is_equal: &dyn Fn(u32) -> bool) -> u32 {
+        let equal = self.frontier.slots.iter().find(|other| is_equal(other.operation)).map(|other| other.number);
+        equal.unwrap_or_else(|| self.fresh())
+    }
+
+    /// Returns a number that no pending operation has.
+    fn fresh(&mut self) -> u32 {
+        self.next_number = (self.next_number + 1) % NEVER;
+        self.next_number
+    }
+
+    /// Adds an invocation. An operation that will return gets its index here.
+    fn enter(&mut self, machine: &mut dyn Machine, id: u64, mut pending: Pending) {
+        let is_unknown = pending.returns == NEVER;
+        if !is_unknown {
+            pending.index = self.fresh();
+            self.numbers.push((id, pending.index));
+        }
+        self.frontier.invoke(machine, pending, is_unknown);
+    }
+
+    /// Adds a return. Returns the machine's number for the operation, and the new state; `None` if it is not pending.
+    fn leave(&mut self, machine: &mut dyn Machine, id: u64, limits: Limits<'_>) -> Option<(u32, StreamState)> {
+        let (_, index) = self.numbers.swap_remove(self.numbers.iter().position(|(other, _)| *other == id)?);
+        let operation = self.frontier.slots.at(self.frontier.slots.slot_of(index)).operation;
+        let state = match self.frontier.give_back(machine, index, &mut Meter::new(limits)) {
+            Ok(true) => StreamState::Alive,
+            Ok(false) => StreamState::Dead(id),
+            Err(Halt::Limit(limit)) => StreamState::Lost(limit),
+            Err(Halt::Pause) => unreachable!("nobody asked for a pause"),
+        };
+        Some((operation, state))
+    }
+}
+
 /// The state of the stream for one key.
 struct KeyStream<M: Model> {
-    frontier: Frontier<WORDS>,
+    search: KeySearch,
     known: KnownStates<M>,
     waiting: VecDeque<Waiting<M>>,
-    /// Numbers of the operations that are pending in the frontier, by id.
-    numbers: BTreeMap<u64, u32>,
-    next_number: u32,
     ended: u32,
     states_max: usize,
     state: StreamState,
@@ -277,13 +330,7 @@ struct KeyStream<M: Model> {
 
 impl<M: Model> Clone for KeyStream<M> {
     fn clone(&self) -> Self {
-        Self {
-            frontier: self.frontier.clone(),
-            known: self.known.clone(),
-            waiting: self.waiting.clone(),
-            numbers: self.numbers.clone(),
-            ..*self
-        }
+        Self { search: self.search.clone(), known: self.known.clone(), waiting: self.waiting.clone(), ..*self }
     }
 }
 
@@ -291,11 +338,9 @@ impl<M: Model> KeyStream<M> {
     fn new(model: &M, key: &M::Key) -> Self {
         let mut known = KnownStates { first: model.init_of(key), states: Interned::new(), operations: Vec::new() };
         Self {
-            frontier: Frontier::new(&mut known.machine(model), 0, None),
+            search: KeySearch::new(&mut known.machine(model)),
             known,
             waiting: VecDeque::new(),
-            numbers: BTreeMap::new(),
-            next_number: 0,
             ended: 0,
             states_max: STATES_KEPT,
             state: StreamState::Alive,
@@ -358,46 +403,28 @@ impl<M: Model> KeyStream<M> {
         if is_unknown && read_only {
             return;
         }
-        let pending = self.frontier.slots.len();
+        let pending = self.search.frontier.slots.len();
         if pending == WORDS * 64 {
             self.state = StreamState::Lost(Limit::Pending(pending + 1));
             return;
         }
-        let is_equal = |other: &&Pending| {
-            let other = self.known.operation(other.operation);
+        let number = self.search.number(&|other| {
+            let other = self.known.operation(other);
             other.input == operation.input && other.output == operation.output
-        };
-        let equal = self.frontier.slots.iter().find(is_equal).map(|other| other.number);
-        let number = equal.unwrap_or_else(|| self.fresh());
-        let index = if is_unknown { NEVER } else { self.fresh() };
-        if !is_unknown {
-            self.numbers.insert(id, index);
-        }
+        });
         let operation = self.known.add(operation);
-        let pending = Pending { operation, index, number, returns, read_only, inert_from: u64::MAX };
-        self.frontier.invoke(&mut self.known.machine(model), pending, is_unknown);
-    }
-
-    /// Returns a number that no pending operation has.
-    fn fresh(&mut self) -> u32 {
-        self.next_number = (self.next_number + 1) % NEVER;
-        self.next_number
+        let pending = Pending { operation, index: NEVER, number, returns, read_only, inert_from: u64::MAX };
+        self.search.enter(&mut self.known.machine(model), id, pending);
     }
 
     fn leave(&mut self, model: &M, id: u64, limits: Limits<'_>) {
-        let Some(index) = self.numbers.remove(&id) else { return };
-        let operation = self.frontier.slots.at(self.frontier.slots.slot_of(index)).operation;
-        self.state = match self.frontier.give_back(&mut self.known.machine(model), index, &mut Meter::new(limits)) {
-            Ok(true) => {
-                self.known.operations[operation as usize] = None;
-                StreamState::Alive
-            }
-            Ok(false) => StreamState::Dead(id),
-            Err(Halt::Limit(limit)) => StreamState::Lost(limit),
-            Err(Halt::Pause) => unreachable!("nobody asked for a pause"),
-        };
+        let Some((operation, state)) = self.search.leave(&mut self.known.machine(model), id, limits) else { return };
+        self.state = state;
+        if state == StreamState::Alive {
+            self.known.operations[operation as usize] = None;
+        }
         if self.states_max < self.known.states.len() {
-            let Frontier { states, configs, .. } = &mut self.frontier;
+            let Frontier { states, configs, .. } = &mut self.search.frontier;
             self.known.states.keep(model, configs.iter_mut().map(|config| &mut config.state));
             states.forget(self.known.states.len());
             self.states_max = STATES_KEPT.max(4 * self.known.states.len());

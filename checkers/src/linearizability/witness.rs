@@ -7,6 +7,7 @@ use super::object::{Known, OperationOf, Replayed};
 use crate::history::{History, Outcome};
 use crate::model::Model;
 use crate::mutants::Mutant;
+use crate::sort;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -57,7 +58,7 @@ pub fn verify_witness<M: Model>(
     let operations = history.operations();
     // Operations are large and many. So only positions are sorted, and each operation is read when its turn comes.
     let mut placed: Vec<(u64, u32)> = (0..).zip(positions).filter_map(|(place, at)| Some(((*at)?, place))).collect();
-    sort_nearly_sorted(&mut placed);
+    sort::numbered(&mut placed);
     let mut replay = Replay { model, keys: Keys::default(), objects: Vec::new(), orders: Vec::new() };
     let mut ties = Vec::new();
     for at_once in placed.chunk_by(|(at, _), (next, _)| at == next) {
@@ -123,43 +124,5 @@ impl<M: Model> Replay<'_, M> {
 
     fn orders(self) -> BTreeMap<M::Key, Vec<u64>> {
         self.keys.into_vec().into_iter().zip(self.orders).collect()
-    }
-}
-
-/// Sorts a list that is nearly sorted, so that no item moves far.
-fn sort_nearly_sorted(placed: &mut [(u64, u32)]) {
-    /// The average number of moves per item above which a general sort is used.
-    const MOVES: usize = 16;
-    let mut moves = placed.len() * MOVES;
-    for end in 1..placed.len() {
-        let item = placed[end];
-        let mut at = end;
-        while at > 0 && placed[at - 1] > item {
-            placed[at] = placed[at - 1];
-            at -= 1;
-        }
-        placed[at] = item;
-        match moves.checked_sub(end - at) {
-            Some(left) => moves = left,
-            None => return placed.sort_unstable(),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The inputs are sorted, nearly sorted, with ties, and unsorted enough for the general sort.
-    #[test]
-    fn sorts_whatever_comes() {
-        let orders: [fn(u32) -> u32; 4] = [|at| at, |at| at ^ 5, |at| at / 3, |at| at.wrapping_mul(0x9e37_79b9)];
-        for order in orders {
-            let mut placed: Vec<(u64, u32)> = (0..1_000).map(|at| (order(at).into(), at)).collect();
-            let mut sorted = placed.clone();
-            sorted.sort_unstable();
-            sort_nearly_sorted(&mut placed);
-            assert_eq!(placed, sorted);
-        }
     }
 }

@@ -32,20 +32,32 @@ use std::collections::BTreeMap;
 pub struct WithInitial<M: Model> {
     model: M,
     state: M::State,
-    by_key: BTreeMap<M::Key, M::State>,
+    /// Positions in `others`. Models with the same type of key thus share the code of this map.
+    by_key: BTreeMap<M::Key, usize>,
+    others: Vec<M::State>,
 }
 
 impl<M: Model> WithInitial<M> {
     /// Gives every object this initial state.
     pub fn new(model: M, state: M::State) -> Self {
-        Self { model, state, by_key: BTreeMap::new() }
+        Self { model, state, by_key: BTreeMap::new(), others: Vec::new() }
     }
 
     /// Gives the object under this key another initial state.
     #[must_use]
     pub fn key(mut self, key: M::Key, state: M::State) -> Self {
-        self.by_key.insert(key, state);
+        self.set(Some(key), state);
         self
+    }
+
+    /// Sets the initial state of one object, or without a key that of all others.
+    pub(crate) fn set(&mut self, key: Option<M::Key>, state: M::State) {
+        if let Some(key) = key {
+            self.by_key.insert(key, self.others.len());
+            self.others.push(state);
+        } else {
+            self.state = state;
+        }
     }
 
     /// Returns the model.
@@ -54,7 +66,7 @@ impl<M: Model> WithInitial<M> {
     }
 
     fn state_of(&self, key: &M::Key) -> &M::State {
-        self.by_key.get(key).unwrap_or(&self.state)
+        self.by_key.get(key).map_or(&self.state, |at| &self.others[*at])
     }
 
     /// Returns whether the object begins in the model's own initial state.

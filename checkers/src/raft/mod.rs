@@ -26,6 +26,7 @@ mod state_machine_safety;
 pub use claim::{Claim, Refusal};
 pub use observation::{Observation, Role};
 
+use crate::sort;
 use std::fmt;
 
 use crate::violation::{Evidence, Verdict, Violation};
@@ -72,7 +73,7 @@ impl RaftChecker {
     #[must_use]
     pub fn new(nodes: &[u64]) -> Self {
         let mut mirrors: Vec<Mirror> = nodes.iter().map(|node| Mirror::new(*node, true)).collect();
-        mirrors.sort_by_key(|mirror| mirror.id);
+        sort::by_number(&mut mirrors, |mirror| mirror.id);
         mirrors.dedup_by_key(|mirror| mirror.id);
         Self {
             mirrors,

@@ -7,12 +7,11 @@
 
 use std::borrow::Cow;
 use std::fmt;
-use std::io::{self, Write};
+use std::io;
 use std::path::Path;
 
 use serde::Serialize;
-use serde_json::ser::{Formatter, Serializer};
-use squall_checkers::printable::{is_printable, printable, printable_lines};
+use squall_checkers::printable::{printable, printable_json, printable_lines};
 
 /// Escapes text of any number of lines.
 pub fn text(text: fmt::Arguments<'_>) -> String {
@@ -31,29 +30,13 @@ pub fn path(path: &Path) -> String {
 
 /// A line of JSON. Characters that are not printable are escaped, so the line is safe on a terminal and keeps its meaning.
 pub fn json(value: &impl Serialize) -> io::Result<String> {
-    let mut line = Vec::new();
-    value.serialize(&mut Serializer::with_formatter(&mut line, Harmless))?;
-    String::from_utf8(line).map_err(io::Error::other)
-}
-
-struct Harmless;
-
-impl Formatter for Harmless {
-    fn write_string_fragment<W: Write + ?Sized>(&mut self, out: &mut W, fragment: &str) -> io::Result<()> {
-        for part in fragment.split_inclusive(|character| !is_printable(character)) {
-            let last = part.chars().next_back().filter(|character| !is_printable(*character));
-            out.write_all(&part.as_bytes()[..part.len() - last.map_or(0, char::len_utf8)])?;
-            for unit in last.map(|last| last.encode_utf16(&mut [0; 2]).to_vec()).unwrap_or_default() {
-                write!(out, "\\u{unit:04x}")?;
-            }
-        }
-        Ok(())
-    }
+    Ok(printable_json(serde_json::to_string(value)?))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use squall_checkers::printable::is_printable;
 
     #[test]
     fn json_means_the_same_and_has_nothing_invisible() {

@@ -11,8 +11,7 @@ pub mod history;
 pub(crate) mod run;
 
 use serde::Serialize;
-
-use crate::run::text::cut;
+use squall_checkers::printable::embedded_json;
 
 const SHELL: &str = include_str!("shell.html");
 /// Colours for light and dark screens, and the style that all pages share.
@@ -42,7 +41,7 @@ impl Page<'_> {
             ("title", escaped(self.title)),
             ("style", [STYLE, self.style].concat()),
             ("body", self.body.to_owned()),
-            ("data", embedded(&serde_json::to_string(data)?)),
+            ("data", embedded_json(&serde_json::to_string(data)?)),
             ("script", self.scripts.concat()),
         ];
         Ok(filled(SHELL, &parts))
@@ -62,23 +61,7 @@ fn filled(template: &str, parts: &[(&str, String)]) -> String {
     page + rest
 }
 
-/// Escapes JSON so that it cannot end its element.
-fn embedded(json: &str) -> String {
-    json.replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026")
-}
-
 /// Escapes text for HTML.
 fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;").replace('\'', "&#39;")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn long_text_is_cut_in_the_middle() {
-        let long = cut(&format!("{}{}", "a".repeat(300), "z".repeat(300)), 400);
-        assert_eq!(long, format!("{}…{}", "a".repeat(200), "z".repeat(200)));
-    }
 }

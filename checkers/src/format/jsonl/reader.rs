@@ -12,8 +12,9 @@ use super::line::{self, Line, reword};
 use super::meta::Meta;
 use super::objects::{Object, objects, without_comments};
 use crate::history::{Operation, Outcome};
+use crate::lookup::Lookup;
 use bytes::Bytes;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// Reads a whole file. `expected` is the approximate number of operations.
 pub(in super::super) fn read(
@@ -188,17 +189,18 @@ impl LineReader<'_> {
 }
 
 /// Checks that each client has one operation at a time. After an unknown outcome it may go on at once.
-fn one_after_the_other(operations: &dyn Operations, times: &Times) -> Result<(), Misplaced> {
-    let mut last: BTreeMap<u64, (u64, u64, usize)> = BTreeMap::new();
+fn one_after_the_other(operations: &mut dyn Operations, times: &Times) -> Result<(), Misplaced> {
+    let mut last: Lookup<u64, Option<(u64, u64, usize)>> = Lookup::default();
     for (operation, line) in (0..).map_while(|place| operations.ended(place)) {
         let Operation { client, invoked_at, .. } = operation;
         let returned_at = if operation.outcome == Outcome::Unknown { 0 } else { operation.returned_at };
+        let last = last.or_insert(client, None);
         // Of two operations that begin at one time, the one that ends then was the first.
-        if returned_at <= invoked_at && last.get(&client).is_some_and(|(invoked, ..)| *invoked == invoked_at) {
+        if returned_at <= invoked_at && last.is_some_and(|(invoked, ..)| invoked == invoked_at) {
             continue;
         }
         if let Some((_, returned_at, first)) =
-            last.insert(client, (invoked_at, returned_at, line)).filter(|(_, returned, _)| invoked_at < *returned)
+            last.replace((invoked_at, returned_at, line)).filter(|(_, returned, _)| invoked_at < *returned)
         {
             let [invoked_at, returned_at] = [invoked_at, returned_at].map(|time| times.describe(time));
             let found = format!("a second invocation of client {client} at {invoked_at}");

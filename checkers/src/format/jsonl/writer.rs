@@ -1,8 +1,9 @@
 //! Writes operations as lines.
 
-use super::super::spelling::{Asked, Spelling};
+use super::super::spelling::{Asked, Spelled, Spelling, spell};
 use super::super::value::Value;
 use crate::history::{History, Operation, Outcome};
+use crate::sort;
 use std::fmt::Write as _;
 
 /// Writes a history, sorted by invocation. `witness` has the place of each operation in the order in which the system
@@ -15,43 +16,52 @@ use std::fmt::Write as _;
 /// If `witness` is not empty and its length differs from the number of operations.
 pub fn write<M: Spelling>(model: &M, name: &str, history: &History<M::Input, M::Output>, witness: &[Option<u64>]) -> String {
     let operations = history.operations();
+    let bare: Vec<_> = operations.iter().map(Operation::bare).collect();
+    lines(name, M::EMPTY_IS_ABSENT, &bare, &|at| spell(model, &operations[at]), witness)
+}
+
+/// The same without the types of the model.
+fn lines(
+    name: &str,
+    empty_is_absent: bool,
+    operations: &[Operation<(), ()>],
+    spell: &dyn Fn(usize) -> Spelled,
+    witness: &[Option<u64>],
+) -> String {
     assert!(witness.is_empty() || witness.len() == operations.len(), "one place for each operation, known or not");
     let unknown = operations.iter().filter(|operation| operation.outcome == Outcome::Unknown).count();
-    let absent = if M::EMPTY_IS_ABSENT { ",\"absent\":\"null\"" } else { "" };
+    let absent = if empty_is_absent { ",\"absent\":\"null\"" } else { "" };
     let mut out = String::new();
     line(
         &mut out,
         format_args!("{{\"meta\":{{\"model\":{},\"ops\":{},\"unknown\":{unknown}{absent}}}}}", quoted(name), operations.len()),
     );
     let mut sorted: Vec<usize> = (0..operations.len()).collect();
-    sorted.sort_by_key(|at| (operations[*at].invoked_at, operations[*at].returned_at, operations[*at].id));
+    let rank = |at: usize| (operations[at].invoked_at, operations[at].returned_at, operations[at].id);
+    sort::by(&mut sorted, |one, other| rank(*one).cmp(&rank(*other)));
     for at in sorted {
-        operation(&mut out, model, &operations[at], witness.get(at).copied().flatten());
+        operation(&mut out, empty_is_absent, spell(at), witness.get(at).copied().flatten());
     }
     out
 }
 
-fn operation<M: Spelling>(out: &mut String, model: &M, operation: &Operation<M::Input, M::Output>, witness: Option<u64>) {
+fn operation(out: &mut String, empty_is_absent: bool, operation: Spelled, witness: Option<u64>) {
     let Operation { id, client, input, outcome, invoked_at, returned_at } = operation;
-    let Asked { f, key, a, b } = model.spell_input(input);
+    let Asked { f, key, a, b } = input;
     let mut text = format!("{{\"i\":{id},\"c\":{client},\"f\":{}", quoted(f));
-    let key = key.filter(|key| !key.is_empty() || M::EMPTY_IS_ABSENT).map_or(Value::Null, Value::Text);
+    let key = key.filter(|key| !key.is_empty() || empty_is_absent).map_or(Value::Null, Value::Text);
     for (name, value) in [("k", key), ("a", a), ("b", b)] {
         if value != Value::Null {
             field(&mut text, name, &value);
         }
     }
-    field(&mut text, "t0", &Value::Int((*invoked_at).into()));
-    let returned = *outcome != Outcome::Unknown;
-    field(&mut text, "t1", &if returned { Value::Int((*returned_at).into()) } else { Value::Null });
+    field(&mut text, "t0", &Value::Int(invoked_at.into()));
+    let returned = outcome != Outcome::Unknown;
+    field(&mut text, "t1", &if returned { Value::Int(returned_at.into()) } else { Value::Null });
     match outcome {
-        Outcome::Ok(output) => {
-            if let Some(answer) = model.spell_output(output) {
-                field(&mut text, "out", &answer);
-            }
-        }
+        Outcome::Ok(Some(answer)) => field(&mut text, "out", &answer),
         Outcome::Fail => field(&mut text, "fail", &Value::Bool(true)),
-        Outcome::Unknown => {}
+        Outcome::Ok(None) | Outcome::Unknown => {}
     }
     if let Some(place) = witness {
         field(&mut text, "w", &Value::Int(place.into()));

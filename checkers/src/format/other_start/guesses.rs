@@ -5,13 +5,17 @@
 use super::super::value::Value;
 use super::Spelled;
 use crate::history::Outcome;
-use std::collections::{BTreeMap, BTreeSet};
+use crate::sort;
+use std::collections::BTreeMap;
 
 /// The maximum number of guesses for a key. Each costs a search.
 const GUESSES_MAX: usize = 64;
 
 /// Stands for a value of which only the presence is known.
 const ANY: &str = "anything";
+
+/// A number for each value. Sets of values use it too, because each further type of B-tree is much code.
+type ByValue<'a> = BTreeMap<&'a Value, u64>;
 
 /// Returns guesses, the likeliest first. The operations are sorted by invocation.
 pub(super) fn of(model: &str, operations: &[Spelled]) -> Vec<Value> {
@@ -25,8 +29,8 @@ pub(super) fn of(model: &str, operations: &[Spelled]) -> Vec<Value> {
         // A lock is held, by one of the tokens or holders that occur.
         _ => operations.iter().map(|operation| operation.input.a.clone()).chain([Value::Bool(true)]).collect(),
     };
-    let mut seen = BTreeSet::from([Value::Null]);
-    guesses.into_iter().filter(|guess| seen.insert(guess.clone())).take(GUESSES_MAX).collect()
+    let mut seen = ByValue::new();
+    guesses.iter().filter(|guess| **guess != Value::Null && seen.insert(guess, 0).is_none()).take(GUESSES_MAX).cloned().collect()
 }
 
 fn answer(operation: &Spelled) -> Option<&Value> {
@@ -66,13 +70,15 @@ fn values(operations: &[&Spelled]) -> Vec<Value> {
 fn sums(operations: &[&Spelled]) -> Vec<Value> {
     let Some(first) = first_answered(operations) else { return Vec::new() };
     let Some(Value::Int(sum)) = answer(first) else { return Vec::new() };
-    let (mut rest, mut perhaps) = (*sum, BTreeSet::from([0]));
+    let (mut rest, mut perhaps) = (*sum, vec![0]);
     for operation in operations.iter().take_while(|operation| operation.invoked_at <= first.returned_at) {
         let Value::Int(amount) = operation.input.a else { continue };
         if operation.id == first.id || is_answered(operation) && operation.returned_at < first.invoked_at {
             rest -= amount;
         } else if perhaps.len() < GUESSES_MAX {
             perhaps = perhaps.iter().flat_map(|part| [*part, part + amount]).collect();
+            perhaps.sort_unstable();
+            perhaps.dedup();
         }
     }
     perhaps.into_iter().map(|part| Value::Int(rest - part)).collect()
@@ -81,18 +87,19 @@ fn sums(operations: &[&Spelled]) -> Vec<Value> {
 /// The beginnings of the first list that was read. Each has all elements that nobody has appended.
 fn prefixes(operations: &[&Spelled]) -> Vec<Value> {
     let Some(Value::List(list)) = first_answered(operations).and_then(answer) else { return Vec::new() };
-    let appended: BTreeSet<&Value> = operations.iter().map(|operation| &operation.input.a).collect();
-    let shortest = list.iter().rposition(|element| !appended.contains(element)).map_or(1, |last| last + 1);
+    let mut appended = ByValue::new();
+    appended.extend(operations.iter().map(|operation| (&operation.input.a, 0)));
+    let shortest = list.iter().rposition(|element| !appended.contains_key(element)).map_or(1, |last| last + 1);
     (shortest..=list.len()).take(GUESSES_MAX).map(|length| Value::List(list[..length].to_vec())).collect()
 }
 
 /// The elements that were found in a set before anybody began to add them.
 fn elements(operations: &[&Spelled]) -> Value {
-    let mut added_at = BTreeMap::new();
+    let mut added_at = ByValue::new();
     for add in operations.iter().filter(|one| one.input.f == "add" && answer(one) != Some(&Value::Bool(false))) {
         added_at.entry(&add.input.a).or_insert(add.invoked_at);
     }
-    let mut elements = BTreeSet::new();
+    let mut elements = ByValue::new();
     for operation in operations {
         let found = match (operation.input.f, answer(operation)) {
             (_, Some(Value::List(all))) => &all[..],
@@ -101,18 +108,19 @@ fn elements(operations: &[&Spelled]) -> Value {
             }
             _ => &[],
         };
-        elements.extend(found.iter().filter(|element| added_at.get(element).is_none_or(|at| operation.returned_at < *at)));
+        let early = found.iter().filter(|element| added_at.get(element).is_none_or(|at| operation.returned_at < *at));
+        elements.extend(early.map(|element| (element, 0)));
     }
-    Value::List(elements.into_iter().cloned().collect())
+    Value::List(elements.into_keys().cloned().collect())
 }
 
 /// The values that left a queue although no enqueue accounts for them, and the first values that left it.
 fn queues(operations: &[&Spelled]) -> Vec<Value> {
     let mut dequeues: Vec<_> = operations.iter().filter_map(|one| Some((one.returned_at, answer(one)?))).collect();
     dequeues.retain(|(_, value)| **value != Value::Null);
-    dequeues.sort();
+    sort::by(&mut dequeues, Ord::cmp);
     let mut enqueues = operations.iter().filter(|operation| operation.input.f == "enqueue").peekable();
-    let (mut waiting, mut foreign) = (BTreeMap::<&Value, usize>::new(), Vec::new());
+    let (mut waiting, mut foreign) = (ByValue::new(), Vec::new());
     for (returned_at, value) in &dequeues {
         while let Some(enqueue) = enqueues.next_if(|enqueue| enqueue.invoked_at <= *returned_at) {
             *waiting.entry(&enqueue.input.a).or_default() += 1;

@@ -5,16 +5,13 @@
 
 mod guesses;
 
+use super::any_model::{AnyModel, with_any_model};
 use super::jsonl::json;
-use super::spelling::{Asked, Spelling};
+use super::spelling::{Asked, Spelled, named};
 use super::value::Value;
-use super::{ModelVisitor, with_model};
-use crate::history::{History, Operation, Outcome};
-use crate::linearizability::{Limits, Verdict, check};
+use crate::history::Outcome;
+use crate::linearizability::{Limits, Verdict, check_keys};
 use bytes::Bytes;
-
-/// An operation as files spell it.
-pub(super) type Spelled = Operation<Asked, Option<Value>>;
 
 /// An initial state with which a history is legal.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,7 +19,7 @@ pub(super) type Spelled = Operation<Asked, Option<Value>>;
 pub struct OtherStart {
     /// The name of the model. It is `kv` if registers would have to begin with different values.
     pub model: String,
-    /// The state as [`with_model`] takes it; `None` if the objects would have to begin empty.
+    /// The state as [`with_model`](super::with_model) takes it; `None` if the objects would have to begin empty.
     pub initial: Option<String>,
 }
 
@@ -36,7 +33,10 @@ pub(super) fn find(
 ) -> Option<OtherStart> {
     let all_keys = || [illegal].into_iter().chain((0..keys).filter(move |key| *key != illegal)).map(of_key);
     let is_legal = |start: &OtherStart, operations: &[Spelled]| {
-        with_model(&start.model, start.initial.clone().map(Bytes::from), IsLegal { operations, limits }) == Ok(true)
+        let mut verdict = None;
+        let initial = start.initial.clone().map(Bytes::from);
+        let known = with_any_model(&start.model, initial, &mut |model| verdict = judge(model, operations, limits));
+        known.is_ok() && matches!(verdict, Some(Verdict::Ok(_)))
     };
     let empty = OtherStart { model: model.to_owned(), initial: None };
     let mut states = Vec::new();
@@ -64,43 +64,18 @@ fn for_all_keys(model: &str, state: &Value) -> Option<OtherStart> {
     Some(OtherStart { model: model.to_owned(), initial: Some(text) })
 }
 
-/// Spells an operation.
-pub(super) fn spell<M: Spelling>(model: &M, operation: &Operation<M::Input, M::Output>) -> Spelled {
-    let outcome = match &operation.outcome {
-        Outcome::Ok(output) => Outcome::Ok(model.spell_output(output)),
-        Outcome::Fail => Outcome::Fail,
-        Outcome::Unknown => Outcome::Unknown,
-    };
-    with(operation, model.spell_input(&operation.input), outcome)
-}
-
-/// Returns the operation with another input and outcome.
-fn with<I, O, J, P>(operation: &Operation<I, O>, input: J, outcome: Outcome<P>) -> Operation<J, P> {
-    let Operation { id, client, invoked_at, returned_at, .. } = *operation;
-    Operation { id, client, input, outcome, invoked_at, returned_at }
-}
-
-/// Judges operations. A search that reaches a limit counts as no.
-struct IsLegal<'a> {
-    operations: &'a [Spelled],
-    limits: Limits<'a>,
-}
-
-impl ModelVisitor for IsLegal<'_> {
-    type Out = bool;
-
-    fn judge<M: Spelling>(self, model: &M) -> bool {
-        let typed = |operation: &Spelled| {
-            let f = super::spelling::named(M::OPERATIONS, operation.input.f).ok()?.name;
-            let input = model.input(&Asked { f, ..operation.input.clone() }).ok()?;
-            let outcome = match &operation.outcome {
-                Outcome::Ok(answer) => Outcome::Ok(model.output(&input, answer.as_ref()).ok()?),
-                Outcome::Fail => Outcome::Fail,
-                Outcome::Unknown => Outcome::Unknown,
-            };
-            Some(with(operation, input, outcome))
-        };
-        let history = self.operations.iter().map(typed).collect::<Option<Vec<_>>>().and_then(|all| History::new(all).ok());
-        history.is_some_and(|history| matches!(check(model, &history, self.limits), Verdict::Ok(_)))
+/// Judges operations; `None` if the model does not have them.
+fn judge(model: &mut dyn AnyModel, operations: &[Spelled], limits: Limits<'_>) -> Option<Verdict<usize>> {
+    model.reserve(operations.len());
+    for (place, operation) in operations.iter().enumerate() {
+        let asked = Asked { f: named(model.names(), operation.input.f).ok()?.name, ..operation.input.clone() };
+        model.invoke(operation.id, operation.client, &asked, operation.invoked_at).ok()?;
+        match &operation.outcome {
+            Outcome::Ok(answer) => model.answer(place, answer.as_ref(), operation.returned_at).ok()?,
+            outcome => model.end(place, *outcome == Outcome::Fail, operation.returned_at),
+        }
     }
+    model.seal().ok()?;
+    let history = model.history(0);
+    check_keys(&*history, &history.by_key(), &|rank| rank, None, limits, &mut |_| {})
 }

@@ -35,19 +35,29 @@ impl<M: Spelling> Spelling for WithInitial<M> {
     }
 }
 
-/// Gives a model the initial state in this text: JSON, or else a string without quotes. An object gives the states of
-/// single keys.
-pub(in super::super) fn with_initial<M: Spelling + Model<Key = Bytes>>(model: M, text: &Bytes) -> Result<WithInitial<M>, Wrong> {
-    let spelled = std::str::from_utf8(text).ok().and_then(|text| Value::parse_json(text).ok());
-    let spelled = spelled.unwrap_or_else(|| Value::Text(text.clone()));
-    let example = "or an object that says it for some keys, such as {\"k\":..}";
-    let read = |value: &Value| model.state(value).map_err(|wrong| Wrong::new(wrong.found, format!("{}; {example}", M::STATE)));
-    let Value::Map(pairs) = spelled else {
-        let state = read(&spelled)?;
-        return Ok(WithInitial::new(model, state));
-    };
-    let by_key = pairs.iter().filter_map(|(key, value)| Some((key.bytes()?, value)));
-    let by_key = by_key.map(|(key, value)| Ok((key, read(value)?))).collect::<Result<Vec<_>, Wrong>>()?;
+/// Gives a model the initial state in this text, or else its usual one.
+pub(in super::super) fn with_initial<M: Spelling + Model<Key = Bytes>>(
+    model: M,
+    text: Option<&Bytes>,
+) -> Result<WithInitial<M>, Wrong> {
     let usual = model.init();
-    Ok(by_key.into_iter().fold(WithInitial::new(model, usual), |model, (key, state)| model.key(key, state)))
+    let mut model = WithInitial::new(model, usual);
+    if let Some(text) = text {
+        each_state(text, M::STATE, &mut |key, state| model.state(state).map(|state| model.set(key, state)))?;
+    }
+    Ok(model)
+}
+
+/// Takes the state of one key, or that of all.
+type SetState<'a> = dyn FnMut(Option<Bytes>, &Value) -> Result<(), Wrong> + 'a;
+
+/// Reads JSON, or else a string without quotes. An object gives the states of single keys.
+fn each_state(text: &Bytes, expected: &str, set: &mut SetState<'_>) -> Result<(), Wrong> {
+    let spelled = std::str::from_utf8(text).ok().and_then(|text| Value::parse_json(text).ok());
+    let read = match spelled.unwrap_or_else(|| Value::Text(text.clone())) {
+        Value::Map(pairs) => pairs.iter().try_for_each(|(key, state)| key.bytes().map_or(Ok(()), |key| set(Some(key), state))),
+        state => set(None, &state),
+    };
+    let example = "or an object that says it for some keys, such as {\"k\":..}";
+    read.map_err(|wrong| Wrong::new(wrong.found, format!("{expected}; {example}")))
 }

@@ -32,6 +32,7 @@ mod unordered_queue;
 use super::error::Wrong;
 use super::number::Decimal;
 use super::value::Value;
+use crate::history::{Operation, Outcome};
 use crate::model::Model;
 use bytes::Bytes;
 
@@ -195,6 +196,20 @@ pub trait Spelling: Model {
     fn state(&self, state: &Value) -> Result<Self::State, Wrong> {
         Err(Wrong::value(state, Self::STATE))
     }
+}
+
+/// An operation as files spell it.
+pub(super) type Spelled = Operation<Asked, Option<Value>>;
+
+/// Spells an operation.
+pub(super) fn spell<M: Spelling>(model: &M, operation: &Operation<M::Input, M::Output>) -> Spelled {
+    let outcome = match &operation.outcome {
+        Outcome::Ok(output) => Outcome::Ok(model.spell_output(output)),
+        Outcome::Fail => Outcome::Fail,
+        Outcome::Unknown => Outcome::Unknown,
+    };
+    let Operation { id, client, invoked_at, returned_at, .. } = *operation;
+    Operation { id, client, input: model.spell_input(&operation.input), outcome, invoked_at, returned_at }
 }
 
 /// The advice for files with transactions.

@@ -2,8 +2,8 @@
 //!
 //! Not here: the operations on them.
 
-use super::super::intern::{Index, hash_of};
 use super::super::partition::position;
+use crate::intern::{Index, hash_of};
 use crate::model::Value;
 
 #[derive(Default)]
@@ -18,7 +18,7 @@ impl<'a> Numbers<'a> {
         let (hash, values) = (hash_of(&value), &mut self.values);
         self.index.find(hash, |number| values[number as usize] == value).unwrap_or_else(|| {
             let number = position(values.len());
-            self.index.insert(hash, number, |number| hash_of(&values[number as usize]));
+            self.index.insert(hash, number, &|number| hash_of(&values[number as usize]));
             values.push(value);
             number
         })

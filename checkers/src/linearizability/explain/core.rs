@@ -9,7 +9,7 @@
 use super::super::limits::Limits;
 use super::minimal::Search;
 use super::possible::{Part, Prefix};
-use std::cmp::Reverse;
+use crate::sort;
 
 /// A core, by positions in the prefix.
 pub(super) struct Found {
@@ -20,7 +20,8 @@ pub(super) struct Found {
 /// Finds a core: minimal, unless a limit was hit.
 pub(super) fn find(prefix: &Prefix<'_>, limits: Limits<'_>) -> Found {
     let mut candidates: Vec<usize> = prefix.answered().filter(|place| *place != prefix.culprit).collect();
-    candidates.sort_by_cached_key(|place| Reverse((prefix.operation(*place).returned_at, *place)));
+    sort::by_number(&mut candidates, |place| prefix.operation(*place).returned_at);
+    candidates.reverse();
     let is_conflict = |set: &[usize], limits: Limits<'_>, spent: &mut u64| {
         let mut parts = vec![Part::Optional; prefix.len()];
         set.iter().for_each(|place| parts[*place] = Part::Certain);
@@ -30,6 +31,6 @@ pub(super) fn find(prefix: &Prefix<'_>, limits: Limits<'_>) -> Found {
     // Without the return of the culprit there is an order, so the culprit is part of every conflict.
     let mut places = vec![prefix.culprit];
     search.minimize(&mut places, candidates);
-    places.sort_unstable();
+    sort::by_number(&mut places, |place| *place as u64);
     Found { places, is_minimal: !search.hit_limit }
 }

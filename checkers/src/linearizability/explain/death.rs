@@ -64,7 +64,7 @@ pub(super) fn situation(prefix: &Prefix<'_>, limits: Limits<'_>) -> Situation {
     let pending = |index: u32| pending(&*machine, partition, &numbers, index);
     let order = |step: u32| -> Vec<u64> {
         let order = steps.order::<WORDS>(step, partition, (&start, before.len()), &pending, false);
-        order.iter().map(|operation| object.bare(*operation).id).collect()
+        object.ids(&order)
     };
     let mut states: Vec<Reached> = Vec::new();
     let mut first = None;

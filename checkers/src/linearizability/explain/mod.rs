@@ -14,15 +14,13 @@ mod possible;
 mod sources;
 mod text;
 
-use super::Illegal;
 use super::algorithm::{self, Found};
-use super::keys::by_key;
 use super::limits::Limits;
-use super::object::{Bare, Object, ObjectOf};
+use super::object::Bare;
+use super::{AnyHistory, HistoryOf, Illegal};
 use crate::history::{History, Outcome};
 use crate::model::Model;
 use possible::Prefix;
-use sources::Alone;
 
 /// The maximum number of operations of a core whose sources are searched.
 const ANSWERS_MAX: usize = 32;
@@ -184,17 +182,20 @@ pub fn explain<M: Model>(
     illegal: &Illegal<M::Key>,
     limits: Limits<'_>,
 ) -> Explanation<M::Key> {
-    let places = by_key(model, history).remove(&illegal.key).unwrap_or_default();
-    let object = ObjectOf::new(model, history.operations(), &places);
-    let of_key = history.operations().iter().filter(|operation| *model.partition_key(&operation.input) == illegal.key);
-    let of_key: Vec<_> = of_key.collect();
-    let alone = |answered| sources::alone(model, &of_key, answered);
-    explain_object(&object, illegal.operation, &alone, limits).with_key(illegal.key.clone())
+    let mut of_key = Vec::new();
+    for (place, operation) in (0..).zip(history.operations()) {
+        if *model.partition_key(&operation.input) == illegal.key {
+            of_key.push(place);
+        }
+    }
+    explain_key(&HistoryOf::new(model, history), &of_key, illegal.operation, limits).with_key(illegal.key.clone())
 }
 
-/// The explanation without the types of the model. `alone` returns the operations that make an answer possible by themselves.
-fn explain_object(object: &dyn Object, culprit: u64, alone: &dyn Fn(u64) -> Alone, limits: Limits<'_>) -> Explanation<()> {
-    let prefix = Prefix::new(object, culprit);
+/// The explanation without the types of the model. `of_key` has the positions of all operations on the illegal key.
+pub(crate) fn explain_key(history: &dyn AnyHistory, of_key: &[u32], culprit: u64, limits: Limits<'_>) -> Explanation<()> {
+    let object = history.object(of_key);
+    let alone = |answered| sources::alone(history, of_key, answered);
+    let prefix = Prefix::new(&*object, culprit);
     let culprit = prefix.operation(prefix.culprit);
     let mut death = death::situation(&prefix, limits);
     let order = order(&prefix, limits);
@@ -223,7 +224,7 @@ fn explain_object(object: &dyn Object, culprit: u64, alone: &dyn Fn(u64) -> Alon
 fn order(prefix: &Prefix<'_>, limits: Limits<'_>) -> Option<(Vec<u64>, Option<Reached>)> {
     let object = prefix.just_before();
     let Found::Order(order) = algorithm::judge(&*object, limits) else { return None };
-    let ids: Vec<u64> = order.iter().map(|operation| object.bare(*operation).id).collect();
+    let ids = object.ids(&order);
     let reached = object.state_after(&order).map(|state| Reached { state, after: death::tail(&ids) });
     Some((ids, reached))
 }

@@ -10,8 +10,8 @@ use super::super::limits::{Halt, Limits, Meter};
 use super::super::object::{Bare, Object};
 use super::super::partition::{Event, NEVER};
 use super::super::search::{Frontier, pending};
+use crate::lookup::Lookup;
 use crate::model::{Access, Value};
-use std::collections::BTreeSet;
 
 /// The history of one key up to the return at which it died.
 pub(super) struct Prefix<'a> {
@@ -125,7 +125,7 @@ impl<'a> Prefix<'a> {
         if let Some(seen) = self.seen_values(&parts) {
             for (place, part) in parts.iter_mut().enumerate().filter(|(_, part)| **part == Part::Optional) {
                 let written = self.access(place).and_then(|access| written(&access));
-                if written.is_some_and(|value| !seen.contains(&key(value))) {
+                if written.is_some_and(|value| seen.get(&value).is_none()) {
                     *part = Part::Absent;
                 }
             }
@@ -134,26 +134,26 @@ impl<'a> Prefix<'a> {
     }
 
     /// Returns the values that matter, if nothing else about the object does.
-    fn seen_values(&self, parts: &[Part]) -> Option<BTreeSet<Seen<'a>>> {
-        let mut seen = BTreeSet::new();
+    fn seen_values(&self, parts: &[Part]) -> Option<Lookup<Value<'a>, ()>> {
+        let mut seen = Lookup::default();
         let mut swaps = Vec::new();
         for (place, part) in parts.iter().enumerate().filter(|(_, part)| **part != Part::Absent) {
             match (self.access(place)?, part) {
                 (Access::Append(_) | Access::Swap { done: Some(false), .. }, _) => return None,
                 (Access::Write(_), _) => {}
                 (Access::Read(value) | Access::Swap { expected: value, .. }, Part::Certain) => {
-                    seen.insert(key(value));
+                    seen.or_insert(value, ());
                 }
-                (Access::Swap { expected, new, .. }, _) => swaps.push((key(expected), key(new))),
+                (Access::Swap { expected, new, .. }, _) => swaps.push((expected, new)),
                 (Access::Read(_), _) => {}
             }
         }
         loop {
             let before = seen.len();
             swaps.retain(|(expected, new)| {
-                let matters = seen.contains(new);
+                let matters = seen.get(new).is_some();
                 if matters {
-                    seen.insert(*expected);
+                    seen.or_insert(*expected, ());
                 }
                 !matters
             });
@@ -166,17 +166,6 @@ impl<'a> Prefix<'a> {
 
 /// The number of events that cost about as much as one configuration.
 const EVENTS_PER_CONFIGURATION: u64 = 32;
-
-/// A value in a form that can be sorted.
-type Seen<'a> = (u8, i64, &'a [u8]);
-
-fn key(value: Value<'_>) -> Seen<'_> {
-    match value {
-        Value::Absent => (0, 0, &[]),
-        Value::Number(number) => (1, number, &[]),
-        Value::Bytes(bytes) => (2, 0, bytes),
-    }
-}
 
 fn written<'a>(access: &Access<'a>) -> Option<Value<'a>> {
     match access {

@@ -6,13 +6,13 @@
 //!
 //! Not here: the operations that contradict the answer (`core`).
 
+use super::super::AnyHistory;
 use super::super::limits::Limits;
-use super::super::object::{Bare, OperationOf};
+use super::super::object::Bare;
 use super::minimal::Search;
 use super::possible::{Part, Prefix};
 use super::{Answer, Source, relation};
-use crate::model::Model;
-use std::cmp::Reverse;
+use crate::sort;
 
 /// The operations that make an answer possible by themselves.
 pub(super) enum Alone {
@@ -23,18 +23,14 @@ pub(super) enum Alone {
 }
 
 /// Finds the operations that make an answer possible by themselves, among all operations of its key.
-pub(super) fn alone<M: Model>(model: &M, of_key: &[&OperationOf<M>], answered: u64) -> Alone {
-    let operation = of_key.iter().find(|operation| operation.id == answered).expect("it is about this key");
-    let initial = model.init_of(&model.partition_key(&operation.input));
-    let is_possible = |state: &M::State| model.step(state, &operation.input, operation.outcome.output()).is_some();
-    if is_possible(&initial) {
+pub(super) fn alone(history: &dyn AnyHistory, of_key: &[u32], answered: u64) -> Alone {
+    let places = || of_key.iter().map(|place| *place as usize);
+    let place = places().find(|place| history.bare(*place).id == answered).expect("it is about this key");
+    if history.is_possible_after(None, place) {
         return Alone::Nothing;
     }
-    let would_do = |source: &&&OperationOf<M>| {
-        let after = model.step(&initial, &source.input, None);
-        source.id != operation.id && after.is_some_and(|after| is_possible(&after))
-    };
-    Alone::Any(of_key.iter().filter(would_do).map(|source| source.bare()).collect())
+    let would_do = |source: &usize| *source != place && history.is_possible_after(Some(*source), place);
+    Alone::Any(places().filter(would_do).map(|source| history.bare(source)).collect())
 }
 
 /// Finds the sources of the answer to the operation at `place`.
@@ -50,7 +46,7 @@ pub(super) fn answer(prefix: &Prefix<'_>, alone: Alone, place: usize, limits: Li
         sources = needed.iter().map(|place| prefix.operation(*place)).collect();
         answer.is_complete = is_complete;
     }
-    sources.sort_by_key(|source| (source.invoked_at, source.id));
+    sort::by(&mut sources, |one, other| (one.invoked_at, one.id).cmp(&(other.invoked_at, other.id)));
     answer.sources =
         sources.iter().map(|source| Source { operation: source.id, relation: relation(source, &operation) }).collect();
     answer
@@ -65,7 +61,8 @@ fn together(prefix: &Prefix<'_>, place: usize, limits: Limits<'_>) -> (Vec<usize
         prefix.is_possible(&parts, limits, spent)
     };
     let mut candidates: Vec<usize> = (0..prefix.len()).filter(|other| *other != place).collect();
-    candidates.sort_by_cached_key(|place| Reverse((prefix.operation(*place).invoked_at, *place)));
+    sort::by_number(&mut candidates, |place| prefix.operation(*place).invoked_at);
+    candidates.reverse();
     match suffices(&candidates, limits, &mut 0) {
         Some(true) => {}
         is_impossible => return (Vec::new(), is_impossible.is_some()),

@@ -2,11 +2,12 @@
 //!
 //! Not here: the explanation itself (`super`).
 
+use super::super::{AnyHistory, HistoryOf};
 use super::{Answer, Explanation, Relation};
-use crate::history::{History, Operation, Outcome};
+use crate::history::{History, Outcome};
 use crate::model::Model;
-use crate::printable::printable;
-use std::collections::BTreeMap;
+use crate::printable::{cut, printable};
+use crate::sort;
 
 /// The maximum number of lines of each part, and of characters of an operation.
 const CORE_SHOWN: usize = 10;
@@ -31,28 +32,43 @@ impl<K> Explanation<K> {
         history: &History<M::Input, M::Output>,
         lines: &[usize],
     ) -> String {
-        let operations = history.operations();
-        let places = operations.iter().map(|operation| operation.id).zip(0..).collect();
-        let tell = |place: usize| {
-            let operation = &operations[place];
-            (operation.bare(), model.describe(&operation.input, operation.outcome.output()))
-        };
-        Teller { tell: &tell, places, lines }.all(self, &model.describe_key(&self.key))
+        self.without_key().told(&HistoryOf::new(model, history), &model.describe_key(&self.key), lines)
+    }
+
+    fn without_key(&self) -> Explanation<()> {
+        Explanation {
+            key: (),
+            operation: self.operation,
+            died_at: self.died_at,
+            answered: self.answered,
+            order: self.order.clone(),
+            states: self.states.clone(),
+            pending: self.pending.clone(),
+            core: self.core.clone(),
+            answers: self.answers.clone(),
+        }
+    }
+}
+
+impl Explanation<()> {
+    /// The text without the types of the model.
+    pub(crate) fn told(&self, history: &dyn AnyHistory, key: &str, lines: &[usize]) -> String {
+        let ids = (0..history.len()).map(|place| history.bare(place).id).collect();
+        Teller { history, ids, lines }.all(self, key)
     }
 }
 
 /// The data for describing operations.
 struct Teller<'a> {
-    /// Returns an operation, and its description for people.
-    tell: &'a dyn Fn(usize) -> (Operation<(), ()>, String),
-    /// Positions in the history, by id.
-    places: BTreeMap<u64, usize>,
+    history: &'a dyn AnyHistory,
+    /// Ids, by position in the history. A text names so few that it needs no index.
+    ids: Vec<u64>,
     /// Lines in the file, by position in the history.
     lines: &'a [usize],
 }
 
 impl Teller<'_> {
-    fn all<K>(&self, explanation: &Explanation<K>, key: &str) -> String {
+    fn all(&self, explanation: &Explanation<()>, key: &str) -> String {
         let mut lines = vec![format!(
             "key {}: no place for {}, of {} answered operations until then",
             printable(key),
@@ -67,14 +83,14 @@ impl Teller<'_> {
     }
 
     fn operation(&self, id: u64) -> String {
-        let Some(place) = self.places.get(&id) else { return format!("operation {id}") };
-        let (operation, call) = (self.tell)(*place);
+        let Some(place) = self.ids.iter().position(|other| *other == id) else { return format!("operation {id}") };
+        let (operation, call) = (self.history.bare(place), self.history.describe(place));
         let returned = match operation.outcome {
             Outcome::Unknown => String::new(),
             Outcome::Ok(()) | Outcome::Fail => operation.returned_at.to_string(),
         };
-        let line = self.lines.get(*place).map(|line| format!(" in line {line}")).unwrap_or_default();
-        let mut call = shortened(&call);
+        let line = self.lines.get(place).map(|line| format!(" in line {line}")).unwrap_or_default();
+        let mut call = cut(&call, CALL_SHOWN);
         // The model describes a failed operation like one of unknown outcome.
         if let (Outcome::Fail, Some(asked)) = (&operation.outcome, call.strip_suffix("-> unknown")) {
             call = format!("{asked}-> failed");
@@ -82,7 +98,7 @@ impl Teller<'_> {
         format!("operation {id} of client {}{line} ({call}, {}..{returned})", operation.client, operation.invoked_at)
     }
 
-    fn core<K>(&self, explanation: &Explanation<K>, lines: &mut Vec<String>) {
+    fn core(&self, explanation: &Explanation<()>, lines: &mut Vec<String>) {
         let core = &explanation.core.operations;
         let minimal = if explanation.core.is_minimal {
             "without any one of them there is an order"
@@ -105,11 +121,11 @@ impl Teller<'_> {
         }
     }
 
-    fn answers<K>(&self, explanation: &Explanation<K>, lines: &mut Vec<String>) {
+    fn answers(&self, explanation: &Explanation<()>, lines: &mut Vec<String>) {
         let is_told = |answer: &&Answer| !answer.fits_initially;
-        let died_first = |answer: &&Answer| answer.operation != explanation.operation;
+        let died_first = |answer: &&Answer| u64::from(answer.operation != explanation.operation);
         let mut answers: Vec<_> = explanation.answers.iter().filter(is_told).collect();
-        answers.sort_by_key(died_first);
+        sort::by_number(&mut answers, died_first);
         for answer in answers.iter().take(ANSWERS_SHOWN) {
             let id = answer.operation;
             if answer.sources.is_empty() {
@@ -127,7 +143,7 @@ impl Teller<'_> {
         more(answers.len(), ANSWERS_SHOWN, lines);
     }
 
-    fn states<K>(&self, explanation: &Explanation<K>, lines: &mut Vec<String>) {
+    fn states(&self, explanation: &Explanation<()>, lines: &mut Vec<String>) {
         if explanation.states.is_empty() {
             return;
         }
@@ -137,12 +153,12 @@ impl Teller<'_> {
                 None => "initially".to_owned(),
                 Some(last) => format!("after {}", self.operation(*last)),
             };
-            lines.push(format!("  - {}, {after}", shortened(&reached.state)));
+            lines.push(format!("  - {}, {after}", cut(&reached.state, CALL_SHOWN)));
         }
         more(explanation.states.len(), STATES_SHOWN, lines);
     }
 
-    fn pending<K>(&self, explanation: &Explanation<K>, lines: &mut Vec<String>) {
+    fn pending(&self, explanation: &Explanation<()>, lines: &mut Vec<String>) {
         if explanation.pending.is_empty() {
             return;
         }
@@ -166,29 +182,5 @@ fn when(relation: Relation) -> &'static str {
         Relation::Unknown => "if it took effect",
         Relation::After => "but only after it",
         Relation::Failed => "but that had no effect",
-    }
-}
-
-/// Long values are cut in the middle, because growing lists differ at their end.
-fn shortened(text: &str) -> String {
-    let text = printable(text);
-    let characters: Vec<char> = text.chars().collect();
-    if characters.len() <= CALL_SHOWN {
-        return text.into_owned();
-    }
-    let half = CALL_SHOWN / 2;
-    let (start, end) = (&characters[..half], &characters[characters.len() - half..]);
-    format!("{}…{}", start.iter().collect::<String>(), end.iter().collect::<String>())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn long_values_keep_both_ends() {
-        assert_eq!(shortened("short"), "short");
-        let long = shortened(&format!("{}{}", "a".repeat(500), "z".repeat(500)));
-        assert_eq!(long, format!("{}…{}", "a".repeat(30), "z".repeat(30)));
     }
 }

@@ -10,6 +10,7 @@
 
 use super::calls::{Call, Calls, NONE, Node};
 use crate::mutants::Mutant;
+use crate::sort;
 
 /// A block: a write, the operations that followed it, and their reads. It may begin with the initial value instead.
 #[derive(Debug, Clone, Copy)]
@@ -180,7 +181,7 @@ impl Blocks {
             return None;
         }
         // A zone that ends where another block begins comes first, because it began earlier.
-        self.blocks.sort_by_cached_key(|block| (block.begins(&zones), !block.is_forward()));
+        sort::by_number(&mut self.blocks, |block| 2 * u64::from(block.begins(&zones)) + u64::from(!block.is_forward()));
         Some(())
     }
 

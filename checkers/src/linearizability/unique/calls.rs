@@ -53,7 +53,7 @@ impl Calls {
     /// `None` if a value was written twice, if a value cannot be split into pieces, or if there is any other kind of operation.
     pub(super) fn new(object: &dyn Object) -> Option<Self> {
         let partition = object.partition();
-        let accesses = object.accesses()?;
+        let accesses = object.all(|operation| object.access(operation))?;
         let mut builder = Builder::new(object.initial_value());
         (0..).zip(&accesses).try_for_each(|(index, access)| builder.write(index, *access))?;
         if builder.has_appends && !(builder.initial == Value::Absent && builder.pieces.are_separable()) {

@@ -2,10 +2,11 @@
 //!
 //! Not here: the consequences for the order (`calls`).
 
-use super::super::intern::{Index, hash_of};
 use super::super::partition::position;
+use crate::intern::{Index, hash_of};
 use crate::model::Value;
 use crate::mutants::Mutant;
+use crate::sort;
 
 /// The number of something that was written, by one operation and once.
 pub(super) type Piece = u32;
@@ -35,7 +36,7 @@ impl<'a> Pieces<'a> {
             return None;
         }
         let piece = position(self.pieces.len());
-        self.index.insert(hash, piece, |piece| hash_of(&pieces[piece as usize]));
+        self.index.insert(hash, piece, &|piece| hash_of(&pieces[piece as usize]));
         self.pieces.push(value);
         Some(piece)
     }
@@ -64,7 +65,7 @@ impl<'a> Pieces<'a> {
             return true;
         }
         self.lengths = bytes.iter().map(|piece| piece.len()).collect();
-        self.lengths.sort_unstable();
+        sort::by_number(&mut self.lengths, |length| *length as u64);
         self.lengths.dedup();
         bytes.sort_unstable();
         bytes.windows(2).all(|pair| !pair[1].starts_with(pair[0]))

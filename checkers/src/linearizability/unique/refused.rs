@@ -8,6 +8,7 @@ use super::super::partition::{Event, Partition};
 use super::blocks::Blocks;
 use super::calls::{Call, Calls, Node};
 use crate::mutants::Mutant;
+use crate::sort;
 
 /// The maximum number of times that blocks are moved. After that the search decides.
 const ROUNDS: usize = 16;
@@ -86,7 +87,7 @@ impl Gaps {
 
 fn merge(order: &[(u32, Node)], mut placed: Vec<(usize, u32)>) -> Vec<u32> {
     // The sort is stable: operations in one gap stay in the order of their invocations.
-    placed.sort_by_key(|(gap, _)| *gap);
+    sort::by_number(&mut placed, |(gap, _)| *gap as u64);
     let mut merged = Vec::with_capacity(order.len() + placed.len());
     let mut placed = placed.into_iter().peekable();
     for (gap, (operation, _)) in order.iter().enumerate() {

@@ -34,8 +34,7 @@ impl Horizon {
         // A compare-and-set of unknown outcome distinguishes its expected value from others only as long as its new value
         // matters. Another compare-and-set may expect that one in turn.
         loop {
-            let horizon = Self::from_seen(seen);
-            seen = horizon.seen.iter().cloned().collect();
+            let horizon = Self::from_seen(&seen);
             let mut grew = false;
             for Use { call, .. } in uses {
                 if let (Input::Cas { expected: Some(expected), value, .. }, None) = (call.input, call.output) {
@@ -49,8 +48,8 @@ impl Horizon {
         }
     }
 
-    fn from_seen(seen: BTreeMap<Bytes, u64>) -> Self {
-        let seen: Vec<_> = seen.into_iter().collect();
+    fn from_seen(seen: &BTreeMap<Bytes, u64>) -> Self {
+        let seen: Vec<_> = seen.iter().map(|(value, returns)| (value.clone(), *returns)).collect();
         let mut maxima = vec![seen.iter().map(|(_, returns)| *returns).collect::<Vec<_>>()];
         let mut half = 1;
         while let Some(below) = maxima.last()

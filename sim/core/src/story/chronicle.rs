@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use squall_checkers::printable::cut;
 use squall_raft::process::Label as _;
 
 use crate::campaign::single::{How, Probe, taken_back};
@@ -16,7 +17,7 @@ use crate::plan::text::line;
 use crate::run::record::causes::{Because, Causes};
 use crate::run::record::course::Steering;
 use crate::run::record::state_at::NodeState;
-use crate::run::text::{Clients, about, cut};
+use crate::run::text::{Clients, about};
 use crate::system::{Described, Gist};
 use crate::world::{Nodes, Observer, WorldEvent};
 

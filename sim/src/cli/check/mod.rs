@@ -3,10 +3,9 @@
 //! Standard error gets a table with the verdict of each file. Below it, an explanation follows for each history without a
 //! valid order. `--json` prints all of it as one line on standard output ([`report`]), and `--html` draws it
 //! ([`crate::page::history`]).
-//! Not here: formats and models (`squall_checkers::format`), the search (`squall_checkers::linearizability`).
+//! Not here: any work for each operation, because this crate is not optimised. `squall_checkers::format` reads, judges and
+//! writes the large parts of the JSON.
 
-mod illegal;
-mod orders;
 mod report;
 
 use std::collections::BTreeMap;
@@ -15,12 +14,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use indicatif::{ProgressBar, ProgressStyle};
+use squall_checkers::format::report::{IllegalJson, StartJson, count};
 use squall_checkers::format::{self, FailedCas, Order, ReadOptions, UntypedRun};
 use squall_checkers::history::Outcome;
 use squall_checkers::linearizability::{Explanation, Limit, Limits, Progress, Time, Verdict as Linearizability};
 
-use self::illegal::{IllegalJson, StartJson};
-use self::orders::OrderJson;
 use self::report::{FileJson, Verdict};
 use super::arguments::Check;
 use super::run::wall;
@@ -134,7 +132,7 @@ impl One<'_> {
         self.bar.set_message(format!("explaining the verdict on {file}"));
         let (mut json, orders, why) = describe(run, verdict, limits(self.arguments, &clock));
         if self.arguments.json && json.verdict == Verdict::Ok {
-            json.orders = Some(OrderJson::all(run, &orders));
+            json.orders = Some(format::report::orders(run, &orders)?);
         }
         json.file = self.file.to_owned();
         json.model = self.model.to_owned();
@@ -199,12 +197,11 @@ fn describe(
     limits: Limits<'_>,
 ) -> (FileJson, Orders, Option<Explanation<usize>>) {
     let operations = run.lines().len();
-    let count = |outcome: Outcome<()>| (0..operations).filter(|place| run.operation(*place).outcome == outcome).count();
     let keys = run.keys();
     let mut json = FileJson {
         operations,
-        unknown: count(Outcome::Unknown),
-        failed: count(Outcome::Fail),
+        unknown: count(run, &Outcome::Unknown),
+        failed: count(run, &Outcome::Fail),
         keys: keys.len(),
         skipped: run.skipped(),
         suspect_lines: run.suspect_lines().to_vec(),

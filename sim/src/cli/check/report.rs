@@ -2,10 +2,10 @@
 
 use std::fmt::Write as _;
 
-use serde::Serialize;
+use serde::ser::Error as _;
+use serde::{Serialize, Serializer};
+use squall_checkers::format::report::{IllegalJson, Json, StartJson};
 
-use super::illegal::{IllegalJson, StartJson};
-use super::orders::OrderJson;
 use crate::campaign::verdict;
 use crate::cli::{shell, shown};
 use crate::run::text::Seconds;
@@ -93,17 +93,22 @@ pub(super) struct FileJson {
     pub suspect_lines: Vec<usize>,
     /// The time that the judgement took, without reading the file.
     pub wall_ns: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none", serialize_with = "written")]
     pub illegal: Option<IllegalJson>,
     /// For each key, an order that explains all answers. Only for `--json`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub orders: Option<Vec<OrderJson>>,
+    pub orders: Option<Json>,
     /// The key at which the search gave up, and the reason.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<String>,
     /// The option that raises the limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit_option: Option<&'static str>,
+}
+
+/// Lets the checkers write an explanation, because it may name millions of operations.
+fn written<S: Serializer>(illegal: &Option<IllegalJson>, serializer: S) -> Result<S::Ok, S::Error> {
+    illegal.as_ref().map(IllegalJson::json).transpose().map_err(S::Error::custom)?.serialize(serializer)
 }
 
 impl FileJson {

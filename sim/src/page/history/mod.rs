@@ -1,17 +1,12 @@
 //! The page of a clients' history: operations as bars, faults above them, and the order that was found or why there is none.
 //!
-//! Not here: the code that draws (`page.js`, and the files in front of it in `SCRIPTS`).
+//! Not here: its data (`page_data`), and the code that draws (`page.js`, and the files in front of it in `SCRIPTS`).
 
-use std::borrow::Cow;
-use std::collections::BTreeMap;
-
-use serde::Serialize;
-use squall_checkers::format::{Annotation, UntypedRun};
-use squall_checkers::history::Outcome;
-use squall_checkers::linearizability::Explanation;
+pub use squall_checkers::format::report::Judged;
+use squall_checkers::format::report::page_data;
 use squall_checkers::printable::printable;
 
-use super::{Page, cut};
+use super::Page;
 
 const BODY: &str = include_str!("body.html");
 const STYLE: &str = include_str!("style.css");
@@ -24,64 +19,6 @@ const SCRIPTS: [&str; 5] = [
     include_str!("page.js"),
 ];
 
-/// The most characters of a call or a state on the page. The file has them in full.
-const CALL_MAX: usize = 400;
-
-/// The history of clients, with its verdict.
-#[derive(Clone, Copy)]
-pub struct Judged<'a> {
-    /// The name of its file.
-    pub file: &'a str,
-    /// The name of its model.
-    pub model: &'a str,
-    /// The history.
-    pub run: &'a dyn UntypedRun,
-    /// `ok`, `illegal` or `unknown`.
-    pub verdict: &'a str,
-    /// The limit that prevented a verdict.
-    pub limit: Option<&'a str>,
-    /// An order that explains the answers, by key, as ids of operations.
-    pub orders: &'a BTreeMap<usize, Vec<u64>>,
-    /// The reason why there is no order, as data and as text.
-    pub why: Option<(&'a Explanation<usize>, &'a str)>,
-}
-
-/// The data for the page's program.
-#[derive(Debug, Serialize)]
-struct HistoryJson<'a> {
-    file: Cow<'a, str>,
-    model: &'a str,
-    verdict: &'a str,
-    limit: Option<&'a str>,
-    skipped: usize,
-    /// Subtracted from all times, because the program's numbers are exact up to 2^53 only.
-    base: String,
-    keys: Vec<String>,
-    operations: Vec<Row>,
-    faults: Vec<FaultBand>,
-    /// The places of operations in an order that explains them, by key, as far as there is one.
-    orders: BTreeMap<usize, Vec<usize>>,
-    illegal: Option<IllegalParts<'a>>,
-}
-
-/// Id, client, key, invocation, return, outcome (0 answered, 1 failed, 2 unknown), true for a read, line, call.
-type Row = (String, String, usize, u64, u64, u8, bool, usize, String);
-
-/// Action, actor, details, start, end (`None` if it went on), line.
-type FaultBand = (String, String, String, u64, Option<u64>, usize);
-
-/// The explanation, with places instead of ids.
-#[derive(Debug, Serialize)]
-struct IllegalParts<'a> {
-    key: usize,
-    operation: usize,
-    died_at: u64,
-    core: Vec<usize>,
-    is_minimal: bool,
-    sources: Vec<usize>,
-    explanation: &'a str,
-}
-
 /// Draws a run.
 ///
 /// # Errors
@@ -89,82 +26,7 @@ struct IllegalParts<'a> {
 /// If its data cannot be written as JSON.
 pub fn html(judged: &Judged<'_>) -> Result<String, serde_json::Error> {
     let title = format!("{}: {}", printable(judged.file), judged.verdict);
-    Page { title: &title, style: STYLE, body: BODY, scripts: &SCRIPTS }.html(&HistoryJson::new(judged))
-}
-
-impl<'a> HistoryJson<'a> {
-    fn new(judged: &Judged<'a>) -> Self {
-        let run = judged.run;
-        let count = run.lines().len();
-        let begins = run.annotations().iter().map(|annotation| annotation.began_at);
-        let base = (0..count).map(|place| run.operation(place).invoked_at).chain(begins).min().unwrap_or_default();
-        let places: BTreeMap<u64, usize> = (0..count).map(|place| (run.operation(place).id, place)).collect();
-        let places_of = |ids: &[u64]| ids.iter().filter_map(|id| places.get(id).copied()).collect::<Vec<_>>();
-        let illegal = judged.why.and_then(|(why, explanation)| {
-            let mut sources: Vec<u64> =
-                why.answers.iter().flat_map(|answer| &answer.sources).map(|source| source.operation).collect();
-            sources.sort_unstable();
-            sources.dedup();
-            Some(IllegalParts {
-                key: why.key,
-                operation: *places.get(&why.operation)?,
-                died_at: why.died_at - base,
-                core: places_of(&why.core.operations),
-                is_minimal: why.core.is_minimal,
-                sources: places_of(&sources),
-                explanation,
-            })
-        });
-        let mut orders: BTreeMap<usize, Vec<usize>> = judged.orders.iter().map(|(key, order)| (*key, places_of(order))).collect();
-        if let Some((why, order)) = judged.why.and_then(|(why, _)| Some((why, why.order.as_ref()?))) {
-            orders.insert(why.key, places_of(order));
-        }
-        Self {
-            file: printable(judged.file),
-            model: judged.model,
-            verdict: judged.verdict,
-            limit: judged.limit,
-            skipped: run.skipped(),
-            base: base.to_string(),
-            keys: run.keys().iter().map(|key| cut(key, CALL_MAX)).collect(),
-            operations: (0..count).map(|place| row(run, place, base)).collect(),
-            faults: run.annotations().iter().map(|annotation| fault(annotation, base)).collect(),
-            orders,
-            illegal,
-        }
-    }
-}
-
-fn row(run: &dyn UntypedRun, place: usize, base: u64) -> Row {
-    let operation = run.operation(place);
-    let outcome = match operation.outcome {
-        Outcome::Ok(()) => 0,
-        Outcome::Fail => 1,
-        Outcome::Unknown => 2,
-    };
-    // The model treats a failed operation as an unknown one.
-    let call = run.call(place);
-    let asked = call.strip_suffix("-> unknown").filter(|_| operation.outcome == Outcome::Fail);
-    let call = asked.map_or_else(|| call.clone(), |asked| format!("{asked}-> failed"));
-    (
-        operation.id.to_string(),
-        operation.client.to_string(),
-        run.key(place),
-        operation.invoked_at - base,
-        operation.returned_at - base,
-        outcome,
-        run.is_read_only(place),
-        run.lines()[place],
-        cut(&call, CALL_MAX),
-    )
-}
-
-/// A band on the page. A fault that lasts ends when it was undone, and any other action when it was done.
-fn fault(annotation: &Annotation, base: u64) -> FaultBand {
-    let Annotation { by, what, details, began_at, ended_at, undone_at, lasts, line, .. } = annotation;
-    let ends_at = if *lasts { *undone_at } else { Some(ended_at.unwrap_or(*began_at)) };
-    let [what, by, details] = [what, by, details].map(|text| cut(text, CALL_MAX));
-    (what, by, details, began_at - base, ends_at.map(|at| at.max(*began_at) - base), *line)
+    Page { title: &title, style: STYLE, body: BODY, scripts: &SCRIPTS }.html(&page_data(judged)?)
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use super::*;
 use serde_json::json;
 use squall_checkers::format::{self, ReadOptions};
 use squall_checkers::linearizability::{Limits, Verdict};
+use std::collections::BTreeMap;
 
 /// The page of a register's history, read as a file.
 fn page(file: &str, edn: &str) -> String {

@@ -9,8 +9,9 @@ use base64::Engine as _;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use serde_json::{Value, json};
+use squall_checkers::printable::cut;
 
-use super::{Page, cut};
+use super::Page;
 use crate::plan::Plan;
 use crate::run::record::course::{Called, Struck};
 use crate::story::chronicle::{Chronicle, Entry, Kind};

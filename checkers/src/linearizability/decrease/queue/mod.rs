@@ -74,7 +74,7 @@ enum InFlight {
 }
 
 pub(super) fn judge(object: &dyn Object) -> Option<Result<Vec<u32>, u32>> {
-    let by = |leaves| Some((QueueCalls::new(object.queueings(leaves))?, leaves));
+    let by = |leaves| Some((QueueCalls::new(object.all(|operation| object.queueing(operation, leaves)))?, leaves));
     let (calls, leaves) = by(Leaves::Oldest).or_else(|| by(Leaves::Any))?;
     decide(&calls, leaves, object.partition())
 }

@@ -11,6 +11,7 @@ use super::peel::peel;
 use super::unordered::settle;
 use super::{LATER, Window};
 use crate::mutants::Mutant;
+use crate::sort;
 
 impl Lives {
     /// Returns an order of the operations; `None` if there is none.
@@ -22,7 +23,7 @@ impl Lives {
         let moments = moments(&self.lives, &self.empty)?;
         let slot = |life: &Life| moments.partition_point(|(gap, _)| *gap < life.taken.from);
         // A value lives between two moments at which the queue was empty, as early as possible.
-        values.sort_by_key(|value| slot(&self.lives[*value as usize]));
+        sort::by_number(&mut values, |value| slot(&self.lives[*value as usize]) as u64);
         let mut steps = Vec::with_capacity(2 * values.len() + moments.len());
         let [mut put, mut taken] = [0; 2];
         for (rank, value) in values.iter().enumerate() {

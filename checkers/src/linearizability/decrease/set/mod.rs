@@ -83,7 +83,7 @@ impl SetCalls {
 
 pub(super) fn judge(object: &dyn Object) -> Option<Result<Vec<u32>, u32>> {
     let partition = object.partition();
-    let calls = SetCalls::new(object.memberships()?)?;
+    let calls = SetCalls::new(object.all(|operation| object.membership(operation))?)?;
     if calls.reads.is_empty() {
         let by_element = elements::ByElement::new(&calls);
         return decide(partition, |end| by_element.order(&calls, partition, end));

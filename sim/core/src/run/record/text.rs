@@ -246,16 +246,3 @@ pub(crate) fn about<P: Described>(event: &WorldEvent<'_, P>) -> ([Option<u64>; 2
     };
     ([one, other].map(|end| end.map(|node| node.0)), kind)
 }
-
-/// Printable text of at most this many characters. Longer text loses its middle.
-#[doc(hidden)]
-pub fn cut(text: &str, characters_max: usize) -> String {
-    let text = squall_checkers::printable::printable(text);
-    let count = text.chars().count();
-    if count <= characters_max {
-        return text.into_owned();
-    }
-    let start = text.chars().take(characters_max / 2);
-    let end = text.chars().skip(count - characters_max / 2);
-    start.chain(std::iter::once('…')).chain(end).collect()
-}

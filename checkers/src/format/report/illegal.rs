@@ -1,16 +1,17 @@
 //! The explanation of an illegal history as JSON.
 //!
-//! Not here: the meaning of the fields (`squall_checkers::linearizability::Explanation`), and the text for people.
+//! Not here: the meaning of the fields (`crate::linearizability::Explanation`), and the text for people.
 
+use super::{Json, Places, as_object, sources};
+use crate::format::{OtherStart, UntypedRun};
+use crate::history::Outcome;
+use crate::linearizability::{Answer, Explanation, Illegal, Relation, Source};
+use crate::sort;
 use serde::Serialize;
-use squall_checkers::format::{OtherStart, UntypedRun};
-use squall_checkers::history::Outcome;
-use squall_checkers::linearizability::{Answer, Explanation, Illegal, Relation, Source};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The reason why there is no order. Operations are named by their ids.
 #[derive(Debug, Default, Serialize)]
-pub(super) struct IllegalJson {
+pub struct IllegalJson {
     pub key: String,
     /// The operation that has no place in any order.
     pub operation: u64,
@@ -33,7 +34,8 @@ pub(super) struct IllegalJson {
     /// The operations of the core and their sources.
     pub operations: Vec<OperationJson>,
     /// The line of each operation that is named here.
-    pub lines: BTreeMap<u64, usize>,
+    #[serde(serialize_with = "as_object")]
+    pub lines: Vec<(u64, usize)>,
     /// The whole explanation as text for people.
     pub explanation: String,
     /// Another initial state with which the whole history is legal, if one was found.
@@ -43,7 +45,7 @@ pub(super) struct IllegalJson {
 
 /// The values of the options `--model` and `--initial`.
 #[derive(Debug, Serialize)]
-pub(super) struct StartJson {
+pub struct StartJson {
     pub model: String,
     /// `null` if the option must be left out.
     pub initial: Option<String>,
@@ -56,14 +58,14 @@ impl From<OtherStart> for StartJson {
 }
 
 #[derive(Debug, Default, Serialize)]
-pub(super) struct CoreJson {
+pub struct CoreJson {
     pub operations: Vec<u64>,
     /// `false` if a limit was hit, so that a smaller core may exist.
     pub is_minimal: bool,
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct AnswerJson {
+pub struct AnswerJson {
     operation: u64,
     /// True if the operation could have this answer before any other operation.
     fits_initially: bool,
@@ -80,14 +82,14 @@ struct SourceJson {
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct StateJson {
+pub struct StateJson {
     state: String,
     /// The last operations of an order that leads to this state.
     after: Vec<u64>,
 }
 
 #[derive(Debug, Serialize)]
-pub(super) struct OperationJson {
+pub struct OperationJson {
     id: u64,
     client: u64,
     /// The operation's input and output.
@@ -100,15 +102,17 @@ pub(super) struct OperationJson {
 }
 
 impl IllegalJson {
+    /// Describes an explanation. `text` is the same for people.
     pub fn new(run: &dyn UntypedRun, illegal: Illegal<usize>, why: &Explanation<usize>, text: String) -> Self {
-        let operations = operations(run, why);
+        let places = Places::new(run);
+        let operations = operations(run, &places, why);
         let states = why.states.iter().map(|reached| StateJson { state: reached.state.clone(), after: reached.after.clone() });
         Self {
             key: run.keys()[illegal.key].clone(),
             operation: illegal.operation,
             line: operations.iter().find(|one| one.id == illegal.operation).and_then(|one| one.line),
             died_at: why.died_at,
-            lines: lines(run, &illegal, why),
+            lines: lines(run, &places, &illegal, why),
             prefix: illegal.prefix,
             order: why.order.clone(),
             core: CoreJson { operations: why.core.operations.clone(), is_minimal: why.core.is_minimal },
@@ -121,6 +125,11 @@ impl IllegalJson {
         }
     }
 
+    /// Writes it.
+    pub fn json(&self) -> serde_json::Result<Json> {
+        serde_json::value::to_raw_value(self)
+    }
+
     /// Returns whether a limit was hit, so that a better explanation may exist.
     pub fn hit_limit(&self) -> bool {
         !self.core.is_minimal || self.order.is_none() || self.answers.iter().any(|answer| !answer.is_complete)
@@ -128,14 +137,11 @@ impl IllegalJson {
 }
 
 /// The lines of all operations that an explanation names.
-fn lines(run: &dyn UntypedRun, illegal: &Illegal<usize>, why: &Explanation<usize>) -> BTreeMap<u64, usize> {
-    let sources = why.answers.iter().flat_map(|answer| &answer.sources).map(|source| &source.operation);
-    let after = why.states.iter().flat_map(|reached| &reached.after);
-    let lists = [&illegal.prefix, &why.core.operations, &why.pending];
-    let named = lists.into_iter().chain(&why.order).flatten().chain(sources).chain(after);
-    let named: BTreeSet<u64> = named.copied().collect();
-    let operations = run.lines().iter().enumerate().map(|(place, line)| (run.operation(place).id, *line));
-    operations.filter(|(id, _)| named.contains(id)).collect()
+fn lines(run: &dyn UntypedRun, places: &Places, illegal: &Illegal<usize>, why: &Explanation<usize>) -> Vec<(u64, usize)> {
+    let (sources, order) = (sources(why), why.order.as_deref().unwrap_or_default());
+    let mut lists = vec![order, &illegal.prefix, &why.core.operations, &why.pending, &sources];
+    lists.extend(why.states.iter().map(|reached| &reached.after[..]));
+    places.distinct(&lists).into_iter().map(|place| (run.operation(place).id, run.lines()[place])).collect()
 }
 
 impl AnswerJson {
@@ -161,19 +167,16 @@ const fn relation(relation: Relation) -> &'static str {
 }
 
 /// The operations of the core and their sources, by invocation.
-fn operations(run: &dyn UntypedRun, why: &Explanation<usize>) -> Vec<OperationJson> {
-    let sources = why.answers.iter().flat_map(|answer| &answer.sources).map(|source| source.operation);
-    let wanted: BTreeSet<u64> = why.core.operations.iter().copied().chain(sources).collect();
-    let operations = run.lines().iter().enumerate().map(|(place, line)| (place, *line, run.operation(place)));
-    let mut operations: Vec<_> = operations.filter(|(.., operation)| wanted.contains(&operation.id)).collect();
-    operations.sort_by_key(|(.., operation)| (operation.invoked_at, operation.id));
-    let described = operations.into_iter().map(|(place, line, operation)| OperationJson {
+fn operations(run: &dyn UntypedRun, places: &Places, why: &Explanation<usize>) -> Vec<OperationJson> {
+    let mut places = places.distinct(&[&why.core.operations, &sources(why)]);
+    sort::by_number(&mut places, |place| run.operation(*place).invoked_at);
+    let described = places.into_iter().map(|place| (place, run.operation(place))).map(|(place, operation)| OperationJson {
         id: operation.id,
         client: operation.client,
         call: run.call(place),
         invoked_at: operation.invoked_at,
         returned_at: (operation.outcome != Outcome::Unknown).then_some(operation.returned_at),
-        line: Some(line),
+        line: Some(run.lines()[place]),
     });
     described.collect()
 }

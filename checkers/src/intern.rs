@@ -2,7 +2,7 @@
 //!
 //! The hash does not withstand an adversary. It only has to be fast and the same everywhere. Equality is always tested on
 //! the things themselves.
-//! Not here: the things that get numbers (`states`, `partition`).
+//! Not here: the things that get numbers (`linearizability`, `lookup`).
 
 use std::hash::{Hash, Hasher};
 
@@ -10,7 +10,7 @@ use std::hash::{Hash, Hasher};
 const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// Spreads a number over all bits.
-pub(super) fn mix(number: u64) -> u64 {
+pub(crate) fn mix(number: u64) -> u64 {
     let mixed = (number ^ (number >> 32)).wrapping_mul(ODD);
     mixed ^ (mixed >> 29)
 }
@@ -77,7 +77,7 @@ impl Hasher for Fixed {
 }
 
 /// The hash of a thing; equal for equal things.
-pub(super) fn hash_of(thing: &(impl Hash + ?Sized)) -> u64 {
+pub(crate) fn hash_of(thing: &(impl Hash + ?Sized)) -> u64 {
     let mut hasher = Fixed::default();
     thing.hash(&mut hasher);
     hasher.finish()
@@ -85,7 +85,7 @@ pub(super) fn hash_of(thing: &(impl Hash + ?Sized)) -> u64 {
 
 /// Positions of things in a list of the caller, found by hash.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Index {
+pub(crate) struct Index {
     /// 0 for an empty cell, else the upper half of the hash and the position plus one.
     cells: Vec<u64>,
     count: usize,
@@ -95,13 +95,13 @@ impl Index {
     const LEAST: usize = 16;
 
     /// An index that can take this many things without growing.
-    pub(super) fn with_capacity(count: usize) -> Self {
+    pub(crate) fn with_capacity(count: usize) -> Self {
         let cells = (count * 3 / 2 + 1).next_power_of_two().max(Self::LEAST);
         Self { cells: vec![0; cells], count: 0 }
     }
 
     /// Finds the position of the thing that has this hash and for which `is_it` is true.
-    pub(super) fn find(&self, hash: u64, mut is_it: impl FnMut(u32) -> bool) -> Option<u32> {
+    pub(crate) fn find(&self, hash: u64, mut is_it: impl FnMut(u32) -> bool) -> Option<u32> {
         if self.cells.is_empty() {
             return None;
         }
@@ -118,7 +118,7 @@ impl Index {
     }
 
     /// Adds the position of a new thing. `hash_at` returns the hash of the thing at any position.
-    pub(super) fn insert(&mut self, hash: u64, place: u32, hash_at: impl Fn(u32) -> u64) {
+    pub(crate) fn insert(&mut self, hash: u64, place: u32, hash_at: &dyn Fn(u32) -> u64) {
         if self.cells.len() * 2 <= self.count * 3 {
             let cells = (self.cells.len() * 2).max(Self::LEAST);
             let old = std::mem::replace(&mut self.cells, vec![0; cells]);
@@ -141,7 +141,7 @@ impl Index {
     }
 
     /// Memory in bytes.
-    pub(super) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.cells.len() * 8
     }
 }
@@ -164,7 +164,7 @@ mod tests {
         for (place, word) in (0..).zip(&words) {
             let hash = hash_of(word);
             assert_eq!(index.find(hash, |other| words[other as usize] == *word), None);
-            index.insert(hash, place, |other| hash_of(&words[other as usize]));
+            index.insert(hash, place, &|other| hash_of(&words[other as usize]));
         }
         for (place, word) in (0..).zip(&words) {
             assert_eq!(index.find(hash_of(word), |other| words[other as usize] == *word), Some(place));
@@ -174,8 +174,8 @@ mod tests {
     #[test]
     fn equal_hashes_are_told_apart_by_the_things() {
         let mut index = Index::with_capacity(4);
-        index.insert(7, 0, |_| 7);
-        index.insert(7, 1, |_| 7);
+        index.insert(7, 0, &|_| 7);
+        index.insert(7, 1, &|_| 7);
         assert_eq!(index.find(7, |place| place == 1), Some(1));
         assert_eq!(index.find(7, |place| place == 2), None);
     }
