@@ -11,6 +11,36 @@ use crate::violation::{Property, Verdict, Violation};
 /// The maximum number of items that a message names from a long list.
 const NAMED: usize = 5;
 
+/// A demand on a healed cluster.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Demand {
+    Leader,
+    Tenure,
+    Commit,
+    Outcomes,
+    Answers,
+    EqualReplicas,
+}
+
+impl Demand {
+    const ALL: [Self; 6] = [Self::Leader, Self::Tenure, Self::Commit, Self::Outcomes, Self::Answers, Self::EqualReplicas];
+
+    /// The stable name of a failure to meet it.
+    #[must_use]
+    pub const fn failure_name(self) -> &'static str {
+        match self {
+            Self::Leader => "no leader",
+            Self::Tenure => "leaders do not stay",
+            Self::Commit => "nothing new is committed",
+            Self::Outcomes => "no outcome",
+            Self::Answers => "not answered",
+            Self::EqualReplicas => "replicas differ",
+        }
+    }
+}
+
 /// The state of a replica at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Replica {
@@ -89,15 +119,29 @@ impl EndOfRun {
     ///
     /// A violation of [`Property::Liveness`] that names everything that is missing.
     pub fn judge(&self) -> Verdict {
-        let missing: Vec<String> =
-            [self.no_leader(), self.no_tenure(), self.no_commit(), self.no_outcome(), self.no_answer(), self.no_convergence()]
-                .into_iter()
-                .flatten()
-                .collect();
+        let missing = Vec::from_iter(Demand::ALL.into_iter().filter_map(|demand| self.lack(demand)));
         if missing.is_empty() {
             return Ok(());
         }
         Err(Violation::new(Property::Liveness, format!("{}, {}", self.deadline(), missing.join("; "))))
+    }
+
+    /// The first demand that the cluster does not meet. It usually fails later ones for the same reason.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn first_unmet(&self) -> Option<Demand> {
+        Demand::ALL.into_iter().find(|demand| self.lack(*demand).is_some())
+    }
+
+    fn lack(&self, demand: Demand) -> Option<String> {
+        match demand {
+            Demand::Leader => self.no_leader(),
+            Demand::Tenure => self.no_tenure(),
+            Demand::Commit => self.no_commit(),
+            Demand::Outcomes => self.no_outcome(),
+            Demand::Answers => self.no_answer(),
+            Demand::EqualReplicas => self.no_convergence(),
+        }
     }
 
     /// Returns whether the time of the cluster is up. If a leader must have led for some time, that is added.

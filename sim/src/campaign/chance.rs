@@ -23,12 +23,12 @@ pub(crate) fn curve(
     (branches, jobs): (usize, usize),
     step: &dyn Fn(),
 ) -> BTreeMap<u64, usize> {
-    let (cause, events) = (failed.cause(), failed.course.events);
+    let (cause, events) = (&failed.cause, failed.course.events);
     let point = |event: u64| {
         let branch = |n: usize| system.probe(plan, how, Steering { branch: Some((event, !(n as u64))), ..failed.patience() });
         let mut count = 0;
         in_order(jobs, branches, branch, |_, probe| {
-            count += usize::from(probe.is_some_and(|probe| probe.cause() == cause));
+            count += usize::from(probe.is_some_and(|probe| probe.cause == *cause));
             true
         });
         step();

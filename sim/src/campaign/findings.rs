@@ -6,11 +6,12 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::cause::cause;
+use super::cause::of_released_message;
 use super::single::Judged;
 use super::verdict::Verdict;
 use crate::run::finish::Outcome;
 use crate::scenario::Mark;
+use crate::system::Cause;
 
 /// The start of the name of each feature that is a mark.
 const MARK: &str = "mark ";
@@ -60,8 +61,14 @@ impl Findings {
     /// The findings of one run. `replay` is the command that runs it again.
     #[must_use]
     pub fn of(judged: &Judged, replay: &str) -> Self {
+        let cause = judged.failure.as_ref().map(|failure| of_released_message(failure.property, &failure.message));
+        Self::with_cause(judged, cause.as_ref(), replay)
+    }
+
+    /// As [`Self::of`], with the cause that the run has stated. A [`Judged`] has only the message.
+    pub(crate) fn with_cause(judged: &Judged, cause: Option<&Cause>, replay: &str) -> Self {
         let features = judged.outcome.as_ref().map(features).unwrap_or_default();
-        let causes = judged.failure.iter().map(|failure| {
+        let causes = judged.failure.iter().zip(cause).map(|(failure, cause)| {
             let simplest = Example {
                 faults: judged.plan.faults.len() as u64,
                 events: judged.outcome.as_ref().map_or(0, |outcome| outcome.events),
@@ -70,7 +77,7 @@ impl Findings {
                 message: failure.message.clone(),
                 replay: replay.to_owned(),
             };
-            (cause(failure.property, &failure.message), Alike { runs: 1, verdict: failure.verdict, simplest })
+            (cause.to_string(), Alike { runs: 1, verdict: failure.verdict, simplest })
         });
         Self { features, causes: causes.collect() }
     }

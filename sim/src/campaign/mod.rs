@@ -3,6 +3,7 @@
 //! The result of a seed depends neither on the number of workers nor on other runs. Not here: one run ([`crate::run`]);
 //! records of failures ([`crate::seeds`]).
 
+pub mod cause;
 #[cfg(feature = "cli")]
 pub(crate) mod chance;
 pub mod exploration;
@@ -19,4 +20,4 @@ pub mod turns;
 pub(crate) mod vacuity;
 
 pub(crate) use squall_core::campaign::system;
-pub use squall_core::campaign::{cause, crashpoints, determinism, meter, panics, single, verdict};
+pub use squall_core::campaign::{crashpoints, determinism, meter, panics, single, verdict};

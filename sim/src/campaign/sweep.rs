@@ -85,6 +85,18 @@ pub trait Listener: Sync {
 
     /// A job panicked outside of the system under test, so it will not end.
     fn panicked(&self, _job: &Job, _said: &str) {}
+
+    /// As [`Self::failed`], with the cause of the failure.
+    #[doc(hidden)]
+    fn run_failed(&self, job: &Job, ran: &Ran) {
+        self.failed(job, &ran.judged);
+    }
+
+    /// As [`Self::ended`], with the cause of a failure.
+    #[doc(hidden)]
+    fn run_ended(&self, job: &Job, ran: &Ran) {
+        self.ended(job, &ran.judged);
+    }
 }
 
 /// Ignores everything.
@@ -268,9 +280,9 @@ impl Sweep<'_> {
         let named = &self.scenarios[job.scenario];
         let plan = Arc::new(system.plan(named, job.seed));
         let how = How { arena, twice: job.twice, ..self.how };
-        let ran = system.judge(plan, how, &|judged| listener.failed(job, judged))?;
+        let ran = system.judge(plan, how, &|ran| listener.run_failed(job, ran))?;
         let cpu_ns = cpu_ns().saturating_sub(began) + ran.judged.cpu_ns_apart;
-        listener.ended(job, &ran.judged);
+        listener.run_ended(job, &ran);
         Ok((ran, cpu_ns))
     }
 }
@@ -384,7 +396,7 @@ impl Parts {
         listed.filter(|mark| has_enough_runs && !self.own_marks.contains(&(at, mark.clone()))).collect()
     }
 
-    fn add(&mut self, i: usize, job: &Job, Ran { judged, tried, own_marks }: Ran, cpu_ns: u64) {
+    fn add(&mut self, i: usize, job: &Job, Ran { judged, tried, own_marks, .. }: Ran, cpu_ns: u64) {
         // The sums were taken already.
         let Some(tally) = self.tallies.get_mut(job.scenario) else { return };
         self.ended += 1;

@@ -17,7 +17,7 @@ use super::run::wall;
 use super::witness::Witness;
 use super::{INTERRUPTED, PANIC, Refused, USAGE, shell, shown, summary};
 use crate::arena::ArenaKind;
-use crate::campaign::single::{How, Judged};
+use crate::campaign::single::{How, Ran};
 use crate::campaign::sweep::{Job, Listener, Named, Report, Sums, Sweep, Tally};
 use crate::campaign::verdict::Verdict;
 use crate::run::Options;
@@ -184,17 +184,18 @@ impl Listener for Campaign {
         self.witness.began(&self.command(job));
     }
 
-    fn failed(&self, job: &Job, judged: &Judged) {
-        self.failures.expect(job, judged, &self.command(job));
+    fn run_failed(&self, job: &Job, ran: &Ran) {
+        self.failures.expect(job, ran, &self.command(job));
     }
 
-    fn ended(&self, job: &Job, judged: &Judged) {
+    fn run_ended(&self, job: &Job, ran: &Ran) {
+        let judged = &ran.judged;
         if let Some(histories) = &self.histories {
             histories.write(job, judged);
         }
         if judged.failure.is_some() {
             self.failed.fetch_add(1, Ordering::Relaxed);
-            if let Some(line) = self.failures.add(job, judged, &self.command(job)) {
+            if let Some(line) = self.failures.add(job, ran, &self.command(job)) {
                 self.progress.say(&line);
             }
             if self.fail_fast {

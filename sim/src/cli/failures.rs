@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde::Serialize;
 
@@ -15,15 +15,14 @@ use super::aftermath::{Aftermath, print_in_ci};
 use super::program::program;
 use super::shell::{command, quoted};
 use super::{Refused, brief};
-use crate::campaign::cause::cause;
-use crate::campaign::single::{How, Judged};
+use crate::campaign::single::{How, Judged, Ran};
 use crate::campaign::sweep::Job;
 use crate::campaign::verdict::Verdict;
 use crate::seeds::folder;
 use crate::seeds::record::Record;
-use crate::seeds::replay::replay_on;
+use crate::seeds::replay::how_of;
 use crate::story::chronicle::Chronicle;
-use crate::system::check_of;
+use crate::system::Cause;
 
 /// The folder for records, if `--out` is not given.
 pub(crate) const OUT: &str = "seeds";
@@ -74,7 +73,7 @@ struct FailureParts {
     /// Failures that are probably one bug, by their cause.
     causes: BTreeMap<String, AlikeFailures>,
     /// Failures whose evidence is not complete, because the run that writes it is still going on.
-    pending: BTreeMap<JobOrder, (Judged, String)>,
+    pending: BTreeMap<JobOrder, (Ran, String)>,
     /// The number of failures by scenario and property.
     counts: BTreeMap<(usize, &'static str), usize>,
     worst: Option<Verdict>,
@@ -117,24 +116,24 @@ impl Failures {
     }
 
     /// Keeps a failure whose evidence is still being written.
-    pub fn expect(&self, job: &Job, judged: &Judged, again: &str) {
-        self.lock().pending.insert((job.seed, job.scenario), (judged.clone(), again.to_owned()));
+    pub fn expect(&self, job: &Job, ran: &Ran, again: &str) {
+        self.lock().pending.insert((job.seed, job.scenario), (ran.clone(), again.to_owned()));
     }
 
     /// The failures whose evidence is still being written.
-    pub fn pending(&self) -> Vec<(Job, Judged)> {
+    pub fn pending(&self) -> Vec<(Job, Ran)> {
         let job = |&(seed, scenario): &JobOrder| Job { scenario, seed, twice: false };
-        self.lock().pending.iter().map(|(place, (judged, _))| (job(place), judged.clone())).collect()
+        self.lock().pending.iter().map(|(place, (ran, _))| (job(place), ran.clone())).collect()
     }
 
     /// Records a failure, and returns the line that reports it. `again` is the command that repeats the run without a record.
-    pub fn add(&self, job: &Job, judged: &Judged, again: &str) -> Option<String> {
+    pub fn add(&self, job: &Job, ran: &Ran, again: &str) -> Option<String> {
         let mut parts = self.lock();
         if parts.is_closed {
             return None;
         }
         parts.pending.remove(&(job.seed, job.scenario));
-        self.keep(&mut parts, (job.seed, job.scenario), judged, again)
+        self.keep(&mut parts, (job.seed, job.scenario), ran, again)
     }
 
     /// Returns all failures, in the order of the jobs. Failures without complete evidence are recorded without it.
@@ -142,8 +141,8 @@ impl Failures {
     pub fn close(&self) -> Vec<FailureJson> {
         let mut parts = self.lock();
         parts.is_closed = true;
-        for (place, (judged, again)) in std::mem::take(&mut parts.pending) {
-            if let Some(line) = self.keep(&mut parts, place, &judged, &again) {
+        for (place, (ran, again)) in std::mem::take(&mut parts.pending) {
+            if let Some(line) = self.keep(&mut parts, place, &ran, &again) {
                 eprintln!("{line}");
             }
         }
@@ -196,16 +195,15 @@ impl Failures {
         is_done
     }
 
-    fn keep(&self, parts: &mut FailureParts, place: JobOrder, judged: &Judged, again: &str) -> Option<String> {
-        let failure = judged.failure.as_ref()?;
+    fn keep(&self, parts: &mut FailureParts, place: JobOrder, ran: &Ran, again: &str) -> Option<String> {
+        let (judged, failure, cause) = (&ran.judged, ran.judged.failure.as_ref()?, ran.cause.as_ref()?);
         let ((seed, scenario), property) = (place, failure.property.name());
-        let cause = cause(failure.property, &failure.message);
-        let is_recorded = parts.count((scenario, property), &cause, self.recorded);
+        let is_recorded = parts.count((scenario, property), &cause.to_string(), self.recorded);
         if self.recorded == Recorded::OneOfCause && !is_recorded {
             return None;
         }
         parts.worst = Some(parts.worst.map_or(failure.verdict, |worst| worst.min(failure.verdict)));
-        let written = Record::of(judged, None).filter(|_| is_recorded).map(|record| write(record, &self.folder));
+        let written = Record::of(judged, None).filter(|_| is_recorded).map(|record| write(record, cause, &self.folder));
         let (file, error) = written.map_or((None, None), |written| written.map_or_else(|e| (None, Some(e)), |f| (Some(f), None)));
         let name = judged.plan.scenario.clone();
         let replay = file.as_ref().map_or_else(|| again.to_owned(), |file| replay_command(file));
@@ -215,8 +213,8 @@ impl Failures {
             (None, None) => format!("{name} seed {seed}: {property} is violated"),
         };
         let seed_file = file.map(|file| file.display().to_string());
-        parts.keep_first(cause, place, seed_file.as_ref(), judged);
-        let check = check_of(&failure.message).map(|(check, _)| check.to_owned());
+        parts.keep_first(cause.to_string(), place, seed_file.as_ref(), judged);
+        let check = cause.check.clone();
         parts.told.insert(place, FailureJson { name, seed, property, check, seed_file, replay, record_error: error });
         Some(line)
     }
@@ -250,13 +248,10 @@ impl FailureParts {
 }
 
 /// Writes a record of this program's system into a folder. It needs no tape, because each replay has the same one.
-pub(crate) fn write(record: Record, folder: &Path) -> Result<PathBuf, String> {
+pub(crate) fn write(record: Record, cause: &Cause, folder: &Path) -> Result<PathBuf, String> {
     let record = Record { tape: Vec::new(), tape_dropped: 0, ..record };
     // After half a fix, a shrunk record may pass while its first seed still fails.
-    let fails_alike = |known: &Record| {
-        let failure = replay_on(program().system, known).ok().and_then(|replayed| replayed.judged.failure);
-        failure.is_some_and(|it| cause(it.property, &it.message) == cause(it.property, &record.message))
-    };
+    let fails_alike = |known: &Record| cause_of(known).is_ok_and(|known| known.as_ref() == Some(cause));
     let stands_for_it = |known: &Record| known.plan == record.plan || fails_alike(known);
     let system = program().name.as_deref();
     let written = record.write_of(system, folder, &stands_for_it);
@@ -265,6 +260,11 @@ pub(crate) fn write(record: Record, folder: &Path) -> Result<PathBuf, String> {
         eprintln!("\n{}", record.to_ron_of(system, &[]));
     }
     written.map_err(|error| format!("{}: {error}", folder.display()))
+}
+
+/// The cause with which a record fails in this build. Its message may have the wording of another one.
+pub(super) fn cause_of(record: &Record) -> Result<Option<Cause>, Refused> {
+    Ok(program().system.judge(Arc::new(record.plan.clone()), how_of(record), &|_| ())?.cause)
 }
 
 pub(crate) fn replay_command(record: &Path) -> String {

@@ -15,7 +15,7 @@ use super::program::program;
 use super::progress::Progress;
 use super::run::wall;
 use super::{INTERRUPTED, Refused, failures, output, shown};
-use crate::campaign::single::{How, Judged};
+use crate::campaign::single::{How, Judged, Ran};
 use crate::campaign::sweep::process_cpu_ns;
 use crate::run::record::course::Steering;
 use crate::scenario::ScenarioError;
@@ -62,6 +62,8 @@ pub(super) struct Failing {
     pub record: Record,
     pub how: How,
     pub judged: Judged,
+    /// The reason why it cannot be shrunk.
+    obstacle: Option<&'static str>,
     text: String,
 }
 
@@ -76,7 +78,7 @@ pub(super) struct Shrunk {
 pub(super) fn shrink(arguments: &Shrink) -> Result<u8, Refused> {
     let (path, out) = (&arguments.record, arguments.out.as_ref().unwrap_or(&arguments.record));
     let failing = Failing::read(path)?;
-    if let Some(obstacle) = failing.judged.failure.as_ref().and_then(obstacle) {
+    if let Some(obstacle) = failing.obstacle {
         return Err(ScenarioError::of_file(shown::path(path), obstacle, "a failure that can be shrunk").into());
     }
     // This write also shows early that the result can be written.
@@ -108,10 +110,11 @@ impl Failing {
         let (file, text) = (shown::path(path), read_file(path)?);
         let record = program().parse_record(&file, &text)?;
         let how = How { twice: false, ..how_of(&record) };
-        let judged = program().system.judge(Arc::new(record.plan.clone()), how, &|_| ())?.judged;
+        let Ran { judged, cause, .. } = program().system.judge(Arc::new(record.plan.clone()), how, &|_| ())?;
+        let obstacle = cause.as_ref().and_then(obstacle);
         let found = match &record.bug {
             _ if failures::hangs(&judged) => "a run that hangs",
-            _ if judged.failure.is_some() => return Ok(Self { record, how, judged, text }),
+            _ if judged.failure.is_some() => return Ok(Self { record, how, judged, obstacle, text }),
             Some(_) if !cfg!(feature = "mutants") => "the record of a mutant, which passes without the feature `mutants`",
             _ if record.is_edited() => "an edited plan that passes",
             _ => "a run that passes in this build",
@@ -125,7 +128,7 @@ impl Failing {
         let elusive =
             || Refused(format!("{}: found a failure that does not come again, expected a deterministic run", shown::path(out)));
         let probe = system.probe(&plan, how, Steering::default()).filter(|probe| probe.failure.is_some()).ok_or_else(elusive)?;
-        let can_shrink = self.judged.failure.as_ref().and_then(obstacle).is_none();
+        let can_shrink = self.obstacle.is_none();
         let (first, events) = (Found { plan, probe }, u64::from(budget.million_events) * 1_000_000 * u64::from(can_shrink));
         let control = self.record.bug.as_ref().map(|_| How { arena: how.arena, ..How::default() });
         let (before, progress) = (first.size(), Progress::new(events, "{bar:30} {msg}"));

@@ -5,13 +5,14 @@
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use libtest_mimic::{Arguments, Failed, Trial};
 use squall_ctl::shell;
 
 use crate::campaign::panics;
-use crate::campaign::single::{How, Judged};
+use crate::campaign::single::{How, Judged, Ran};
 use crate::campaign::sweep::{Job, Listener, RUNS_FOR_MARKS, Sums, Sweep, Tally, Untried};
 use crate::cli::aftermath::{self, Aftermath};
 use crate::cli::failures::replay_command;
@@ -21,6 +22,7 @@ use crate::scenario::Source;
 use crate::scenario::error::read_file;
 use crate::seeds::record::{self, Record, Status};
 use crate::seeds::replay;
+use crate::system::Cause;
 
 pub(super) fn main(command: &'static str) -> ExitCode {
     panics::keep_quiet();
@@ -62,12 +64,19 @@ fn number(variable: &str) -> Result<Option<u64>, String> {
     std::env::var(variable).ok().map(number).transpose()
 }
 
-/// Stops a sweep at its first failure.
-struct FailFast(AtomicBool);
+/// Stops a sweep at its first failure, and keeps that one.
+#[derive(Default)]
+struct FailFast {
+    stop: AtomicBool,
+    first: OnceLock<(Judged, Cause)>,
+}
 
 impl Listener for FailFast {
-    fn ended(&self, _: &Job, judged: &Judged) {
-        self.0.fetch_or(judged.failure.is_some(), Ordering::Relaxed);
+    fn run_ended(&self, _: &Job, ran: &Ran) {
+        if let Some(cause) = &ran.cause {
+            self.first.get_or_init(|| (ran.judged.clone(), cause.clone()));
+            self.stop.store(true, Ordering::Relaxed);
+        }
     }
 }
 
@@ -75,20 +84,20 @@ fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<(), F
     let system = program().system;
     let named = [program().read(source)?];
     let jobs = Vec::from_iter((0..count).map(|n| Job { scenario: 0, seed: base.wrapping_add(n), twice: n == 0 }));
-    let stop = FailFast(AtomicBool::new(false));
-    let sweep = Sweep { scenarios: &named, jobs: &jobs, workers: 1, how: How::default(), stop: &stop.0 };
-    let sums = Sums::new(&named).keeping_failures();
-    sweep.run_and_search(&sums, system, &stop).map_err(|(name, error)| format!("{name}: {error}"))?;
+    let listener = FailFast::default();
+    let sweep = Sweep { scenarios: &named, jobs: &jobs, workers: 1, how: How::default(), stop: &listener.stop };
+    let sums = Sums::new(&named);
+    sweep.run_and_search(&sums, system, &listener).map_err(|(name, error)| format!("{name}: {error}"))?;
     let missed = sums.missed_own_marks(&named);
     let report = sums.take(&sweep);
     let again = |seed| format!("{} replay {} --seed {seed}", shell::command(), run::argument(source));
     if let Some((job, said)) = report.panicked.first() {
         return Err(format!("seed {}: {}\n  again: {}", job.seed, program().blame(said), again(job.seed)).into());
     }
-    if let Some(judged) = report.failed.first().map(|failed| &failed.judged) {
+    if let Some((judged, cause)) = listener.first.get() {
         let record = Record::of(judged, None).expect("the run has failed");
         let how = Some(How::default());
-        return Err(match failures::write(record, Path::new(failures::OUT)) {
+        return Err(match failures::write(record, cause, Path::new(failures::OUT)) {
             Ok(path) => {
                 let (records, mut recorded) = (std::slice::from_ref(&path), None);
                 Aftermath { shrink, report: None }.work(records, 1, |_, judged| recorded = Some(judged));

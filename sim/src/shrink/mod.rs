@@ -1,4 +1,4 @@
-//! Shrinks a failing plan, and keeps the [cause](crate::campaign::cause) of its failure.
+//! Shrinks a failing plan, and keeps the [`Cause`] of its failure.
 //!
 //! A pass tries a list of edits, and keeps each one after which the run still fails. Nearly every edit shifts the timing of all
 //! later events, so a plan that passes gets more tries with other luck. Their number grows whenever a round has gained nothing.
@@ -18,9 +18,9 @@ use serde::Serialize;
 use squall_checkers::violation::Property;
 
 pub(crate) use self::search::{Found, Search};
-use crate::campaign::verdict::Failure;
 use crate::plan::{Plan, When};
 use crate::scenario::Expect;
+use crate::system::{Cause, Symptom};
 
 /// A change of the smallest plan so far.
 type Edit = Box<dyn Fn(&mut Plan) + Sync>;
@@ -57,13 +57,11 @@ impl Found {
 }
 
 /// The reason why a failure cannot be shrunk, if there is one.
-pub(crate) fn obstacle(failure: &Failure) -> Option<&'static str> {
-    match failure.property {
+pub(crate) fn obstacle(cause: &Cause) -> Option<&'static str> {
+    match cause.property {
         Property::Nondeterminism => Some("a run that is not deterministic"),
         Property::GaveUp => Some("a run without a verdict"),
-        Property::Expect if failure.message.starts_with("found a run") => {
-            Some("a run that only lacks the end that its file expects")
-        }
+        _ if matches!(cause.symptom, Symptom::MissingEnd(_)) => Some("a run that only lacks the end that its file expects"),
         _ => None,
     }
 }

@@ -121,7 +121,7 @@ impl Search<'_> {
         let mut cost = START_EVENTS;
         let mut run = |how, steering| self.system.probe(&plan, how, steering).inspect(|probe| cost += probe.course.events);
         let probe = run(self.how, steering)
-            .filter(|probe| probe.cause() == self.best.probe.cause() && probe.course.end_ns <= until_ns)
+            .filter(|probe| probe.cause == self.best.probe.cause && probe.course.end_ns <= until_ns)
             .filter(|_| self.control.is_none_or(|how| run(how, Default::default()).is_some_and(|probe| probe.failure.is_none())));
         (cost, probe.map(|probe| Found { plan, probe }))
     }

@@ -3,7 +3,6 @@
 //! Read next: [`system`], the trait object by which the program reaches them; [`single`], the verdict of a seed.
 
 pub(crate) mod apart;
-pub mod cause;
 pub mod cpu;
 pub mod crashpoints;
 pub mod determinism;

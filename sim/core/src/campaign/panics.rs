@@ -9,8 +9,15 @@ use std::panic;
 use std::sync::{Mutex, PoisonError};
 use std::thread::ThreadId;
 
-/// Messages that were not taken yet, one per thread.
-static LAST: Mutex<Vec<(ThreadId, String)>> = Mutex::new(Vec::new());
+/// A panic that was caught.
+pub(crate) struct Panic {
+    pub message: String,
+    /// The file and the line. A panic that the simulator raises for a user's code has none.
+    pub place: Option<String>,
+}
+
+/// Panics that were not taken yet, one per thread.
+static LAST: Mutex<Vec<(ThreadId, Panic)>> = Mutex::new(Vec::new());
 
 #[expect(clippy::disallowed_methods, reason = "tells whose panic it was; nothing in a run sees it")]
 fn this_thread() -> ThreadId {
@@ -22,15 +29,16 @@ pub fn keep_quiet() {
     panic::set_hook(Box::new(|info| {
         let payload = info.payload();
         let text = payload.downcast_ref::<String>().map(String::as_str).or_else(|| payload.downcast_ref::<&str>().copied());
-        let place = info.location().map(|place| format!(" at {}:{}", place.file(), place.line())).unwrap_or_default();
-        let text = format!("{}{place}", text.unwrap_or("a panic without a message"));
+        let place = info.location().map(|place| format!("{}:{}", portable(place.file()), place.line()));
+        let at = place.as_ref().map(|place| format!(" at {place}")).unwrap_or_default();
+        let text = format!("{}{at}", text.unwrap_or("a panic without a message"));
         let text = String::from_iter(text.split_inclusive(' ').map(portable));
         let (mut last, me) = (LAST.lock().unwrap_or_else(PoisonError::into_inner), this_thread());
-        if let Some((_, first)) = last.iter().find(|(thread, _)| *thread == me) {
+        if let Some((_, Panic { message: first, .. })) = last.iter().find(|(thread, _)| *thread == me) {
             let _ = writeln!(io::stderr(), "panicked: {first}; and while that was cleared up: {text}");
         }
         last.retain(|(thread, _)| *thread != me);
-        last.push((me, text));
+        last.push((me, Panic { message: text, place }));
     }));
 }
 
@@ -41,15 +49,29 @@ fn portable(file: &str) -> &str {
 
 /// Unwinds with this message as it stands, without the place of the call.
 #[cfg(feature = "harness")]
-pub(crate) fn raise(text: String) -> ! {
-    LAST.lock().unwrap_or_else(PoisonError::into_inner).push((this_thread(), text.clone()));
-    panic::resume_unwind(Box::new(text))
+pub(crate) fn raise(message: String) -> ! {
+    Panic { message, place: None }.raise()
 }
 
 /// Takes the message of the last panic on this thread.
 #[must_use]
 pub fn take() -> String {
-    let (mut last, me) = (LAST.lock().unwrap_or_else(PoisonError::into_inner), this_thread());
-    let mine = last.iter().position(|(thread, _)| *thread == me);
-    mine.map_or_else(|| "a panic without a message".to_owned(), |place| last.swap_remove(place).1)
+    Panic::take().message
+}
+
+impl Panic {
+    /// Takes the last panic on this thread.
+    pub fn take() -> Self {
+        let (mut last, me) = (LAST.lock().unwrap_or_else(PoisonError::into_inner), this_thread());
+        let mine = last.iter().position(|(thread, _)| *thread == me);
+        mine.map_or_else(|| Self { message: "a panic without a message".to_owned(), place: None }, |at| last.swap_remove(at).1)
+    }
+
+    /// Unwinds with this message and this place.
+    #[cfg(feature = "harness")]
+    pub fn raise(self) -> ! {
+        let payload = Box::new(self.message.clone());
+        LAST.lock().unwrap_or_else(PoisonError::into_inner).push((this_thread(), self));
+        panic::resume_unwind(payload)
+    }
 }

@@ -4,7 +4,6 @@ use std::any::Any;
 use std::io::Write;
 use std::sync::Arc;
 
-use super::cause::cause;
 use super::single::{Carried, How, Probe, taken_back};
 use super::system::AnySystem;
 use crate::plan::Plan;
@@ -67,11 +66,6 @@ impl dyn AnySystem + '_ {
 }
 
 impl Probe {
-    /// The cause of its failure. `None` if it has passed.
-    pub fn cause(&self) -> Option<String> {
-        self.failure.as_ref().map(|failure| cause(failure.property, &failure.message))
-    }
-
     /// Stops a similar run that has not failed long after this one has.
     pub const fn patience(&self) -> Steering {
         Steering { until_ns: Some(self.course.end_ns + self.course.end_ns / 4 + 700_000_000), branch: None }

@@ -8,25 +8,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
-use squall_checkers::violation::{Property, Violation};
+use squall_checkers::violation::Property;
 use squall_raft::process::Process;
 
 use super::apart::{self, Ended};
 use super::cpu::cpu_ns;
+use super::determinism;
+use super::panics::{self, Panic};
 use super::probes::{Followed, Follower};
-use super::verdict::{self, Did, Failure, Verdict};
-use super::{determinism, panics};
+use super::verdict::{self, Failure, Verdict};
 use crate::arena::{Arena, ArenaKind};
 use crate::plan::Plan;
 use crate::run::Run;
-use crate::run::finish::Outcome;
+use crate::run::finish::{Finished, Outcome};
 pub use crate::run::options::How;
 use crate::run::record::course::{Course, Steering};
 use crate::run::settings::SettingsError;
 use crate::run::tape::{Line, Recorder};
 use crate::run::text::Seconds;
 use crate::scenario::{Expect, Mark};
-use crate::system::{InArena, System};
+use crate::system::{Caught, Cause, InArena, Symptom, System};
 use crate::world::Observer;
 
 /// The message for a difference that does not appear again.
@@ -54,12 +55,6 @@ pub struct Judged {
 }
 
 impl Judged {
-    /// A verdict without evidence.
-    fn new(plan: Arc<Plan>, how: How, outcome: Option<Outcome>, failure: Option<Failure>) -> Self {
-        let (tape, last_events) = (Vec::new(), Vec::new());
-        Self { plan, arena: how.arena, outcome, failure, tape, tape_dropped: 0, last_events, cpu_ns_apart: 0 }
-    }
-
     /// The verdict in one word.
     #[must_use]
     pub fn verdict(&self) -> Verdict {
@@ -70,12 +65,6 @@ impl Judged {
             None => Verdict::Pass,
         }
     }
-
-    /// Records that two runs differ. This replaces any other failure.
-    fn differs(&mut self, message: String) {
-        let (verdict, property) = (Verdict::Nondeterminism, Property::Nondeterminism);
-        self.failure = Some(Failure { verdict, property, message, evidence: Vec::new() });
-    }
 }
 
 /// Faults of a plan that began, by their places in it, and whether they took effect.
@@ -84,19 +73,36 @@ pub type Tried = BTreeMap<u32, bool>;
 
 /// A judged run, and the faults that were tried in it. After a panic there are none.
 #[doc(hidden)]
+#[derive(Clone)]
 pub struct Ran {
     pub judged: Judged,
+    /// The cause of its failure.
+    pub cause: Option<Cause>,
     pub tried: Tried,
     /// The marks of a user's system that it has reached.
     pub own_marks: BTreeSet<String>,
 }
 
 impl Ran {
+    /// A verdict without evidence.
+    fn new(plan: Arc<Plan>, how: How, outcome: Option<Outcome>, failure: Option<(Failure, Cause)>) -> Self {
+        let ((failure, cause), tape, last_events) = (failure.unzip(), Vec::new(), Vec::new());
+        let judged = Judged { plan, arena: how.arena, outcome, failure, tape, tape_dropped: 0, last_events, cpu_ns_apart: 0 };
+        Self { judged, cause, tried: Tried::new(), own_marks: BTreeSet::new() }
+    }
+
     /// A run that has not ended.
     #[cfg(feature = "harness")]
-    pub fn left(plan: Arc<Plan>, how: How, violation: &Violation) -> Self {
-        let failure = verdict::against(&plan.expect, Did::Violated(violation));
-        Self { judged: Judged::new(plan, how, None, failure), tried: Tried::new(), own_marks: BTreeSet::new() }
+    pub(crate) fn left(plan: Arc<Plan>, how: How, caught: &Caught) -> Self {
+        let failure = verdict::of_violation(&plan.expect, caught);
+        Self::new(plan, how, None, failure)
+    }
+
+    /// Records that two runs differ. This replaces any other failure.
+    fn differs(&mut self, message: String) {
+        let (verdict, property) = (Verdict::Nondeterminism, Property::Nondeterminism);
+        self.cause = Some(Cause::rule(property, &message));
+        self.judged.failure = Some(Failure { verdict, property, message, evidence: Vec::new() });
     }
 }
 
@@ -139,20 +145,24 @@ pub(crate) fn judge_telling<S: System>(
     plan: Arc<Plan>,
     subject: &S,
     how: How,
-    failed: &dyn Fn(&Judged),
+    failed: &dyn Fn(&Ran),
 ) -> Result<Ran, SettingsError> {
     let Attempt { came_to, tried, cpu_ns_apart, moments, .. } = attempt(&plan, subject, how, None, Box::new(()))?;
     let (hangs, (failure, wrong_at_ns)) = (matches!(came_to, CameTo::Nothing), came_to.failure(&plan, moments));
-    let mut judged = Judged { cpu_ns_apart, ..Judged::new(plan, how, came_to.outcome(), failure) };
-    if hangs {
-        // Another run would not end either.
-    } else if judged.failure.is_some() {
-        failed(&judged);
-        gather(&mut judged, subject, how, wrong_at_ns)?;
-    } else if how.twice {
-        again(&mut judged, subject, how)?;
+    let mut ran = Ran { tried, ..Ran::new(plan, how, came_to.outcome(), failure) };
+    ran.judged.cpu_ns_apart = cpu_ns_apart;
+    let is_repeatable = if hangs {
+        true // Another run would not end either.
+    } else if ran.judged.failure.is_some() {
+        failed(&ran);
+        gather(&mut ran.judged, subject, how, wrong_at_ns)?
+    } else {
+        !how.twice || again(&mut ran.judged, subject, how)?
+    };
+    if !is_repeatable {
+        compare(&mut ran, subject, how)?;
     }
-    Ok(Ran { judged, tried, own_marks: BTreeSet::new() })
+    Ok(ran)
 }
 
 /// Runs a plan for an observer and returns the observer. `None` if the run never ended. Nothing is judged.
@@ -182,6 +192,8 @@ pub fn taken_back<O: Any>(observer: Box<dyn Any + Send>) -> O {
 #[doc(hidden)]
 pub struct Probe {
     pub failure: Option<Failure>,
+    /// The cause of that failure.
+    pub cause: Option<Cause>,
     /// The numbers of the events that the check has named.
     pub evidence: Vec<u64>,
     /// The time of the failure, which may be noticed only later.
@@ -199,8 +211,9 @@ pub(super) fn follow<S: System>(
 ) -> Result<Followed, SettingsError> {
     let Attempt { came_to, observer, moments, course, .. } = attempt(plan, subject, how, steering, follower.of_process())?;
     let (failure, wrong_at_ns) = came_to.failure(plan, moments);
-    let evidence = came_to.violation().into_iter().flat_map(|violation| violation.evidence).map(|said| said.event).collect();
-    let probe = Probe { failure, evidence, failed_at_ns: wrong_at_ns.unwrap_or(u64::MAX).min(course.end_ns), course };
+    let (failure, cause) = failure.unzip();
+    let evidence = came_to.caught().into_iter().flat_map(|caught| caught.violation.evidence).map(|said| said.event).collect();
+    let probe = Probe { failure, cause, evidence, failed_at_ns: wrong_at_ns.unwrap_or(u64::MAX).min(course.end_ns), course };
     Ok(observer.map(|observer| (probe, observer)))
 }
 
@@ -239,10 +252,10 @@ struct Moments {
 }
 
 enum CameTo {
-    /// The run ended.
-    Outcome(Box<Outcome>),
-    /// The run panicked with this message.
-    Panic(String),
+    /// The run ended, perhaps with a violation of this cause.
+    Outcome(Box<Outcome>, Option<Cause>),
+    /// The run panicked.
+    Panic(Panic),
     /// The run did not end within the time limit.
     Nothing,
     /// The steering has stopped the run.
@@ -251,40 +264,46 @@ enum CameTo {
 
 impl CameTo {
     /// The difference from the plan's expectation, and its time if that is before the end of the run.
-    fn failure(&self, plan: &Plan, Moments { wrong_at_ns, mut excluded }: Moments) -> (Option<Failure>, Option<u64>) {
-        let violation = self.violation();
-        let did = match (&violation, self) {
-            (Some(violation), _) => Did::Violated(violation),
-            (None, Self::Stopped) => return (None, None),
-            (None, Self::Outcome(outcome)) if outcome.unavailable => Did::Unavailable,
-            (None, _) => Did::Nothing,
+    fn failure(&self, plan: &Plan, Moments { wrong_at_ns, mut excluded }: Moments) -> (Option<(Failure, Cause)>, Option<u64>) {
+        let failure = match (self.caught(), self) {
+            (Some(caught), _) => verdict::of_violation(&plan.expect, &caught),
+            (None, Self::Outcome(outcome, _)) => verdict::of_sound_run(&plan.expect, outcome.unavailable),
+            (None, _) => return (None, None),
         };
-        let failure = verdict::against(&plan.expect, did);
-        if let (None, Self::Outcome(outcome)) = (&failure, self) {
+        if let (None, Self::Outcome(outcome, _)) = (&failure, self) {
             excluded.retain(|(_, mark)| outcome.marks.contains_key(mark));
             if let Some((at_ns, first)) = excluded.into_iter().min() {
-                let at = |failure: Failure| Failure { message: format!("{}, at {}", failure.message, Seconds(at_ns)), ..failure };
-                return (verdict::excluded(&[first], &outcome.marks).map(at), Some(at_ns));
+                let with_time = |failure: Failure| {
+                    let message = format!("{}, at {}", failure.message, Seconds(at_ns));
+                    let cause = Cause::rule(failure.property, &message);
+                    (Failure { message, ..failure }, cause)
+                };
+                return (verdict::excluded(&[first], &outcome.marks).map(with_time), Some(at_ns));
             }
         }
         (failure, wrong_at_ns)
     }
 
-    fn violation(&self) -> Option<Box<Violation>> {
+    fn caught(&self) -> Option<Box<Caught>> {
         match self {
-            Self::Outcome(outcome) => outcome.violation.clone(),
-            Self::Panic(said) => Some(Violation::new(Property::Panic, said.clone())),
+            Self::Outcome(outcome, cause) => {
+                let violation = outcome.violation.clone()?;
+                Some(Box::new(Caught { violation, cause: cause.clone().expect("a run states the cause of its violation") }))
+            }
+            Self::Panic(Panic { message, place }) => {
+                Some(Caught::new(Property::Panic, message.clone()).showing(place.clone().map(Symptom::PanicAt)))
+            }
             Self::Stopped => None,
             Self::Nothing => {
                 let message = format!("the run did not end within {} s of wall time", apart::LIMIT.as_secs());
-                Some(Violation::new(Property::Stuck, message))
+                Some(Caught::new(Property::Stuck, message))
             }
         }
     }
 
     fn outcome(self) -> Option<Outcome> {
         match self {
-            Self::Outcome(outcome) => Some(*outcome),
+            Self::Outcome(outcome, _) => Some(*outcome),
             Self::Panic(_) | Self::Nothing | Self::Stopped => None,
         }
     }
@@ -292,7 +311,7 @@ impl CameTo {
     /// True if an earlier attempt had the same result. An earlier attempt without an outcome was a panic.
     fn is_alike(&self, first: Option<&Outcome>) -> bool {
         match (first, self) {
-            (Some(first), Self::Outcome(second)) => first.hash == second.hash && first.events == second.events,
+            (Some(first), Self::Outcome(second, _)) => first.hash == second.hash && first.events == second.events,
             (None, Self::Panic(_)) => true,
             _ => false,
         }
@@ -339,7 +358,10 @@ impl<S: System> Attempting<'_, S> {
         });
         match ended {
             Ended::Done(attempt) => attempt,
-            Ended::Vanished => Ok(Attempt::new(CameTo::Panic("the thread of the run ended without a result".to_owned()))),
+            Ended::Vanished => {
+                let message = "the thread of the run ended without a result".to_owned();
+                Ok(Attempt::new(CameTo::Panic(Panic { message, place: None })))
+            }
             Ended::Left => Ok(Attempt::new(CameTo::Nothing)),
         }
     }
@@ -365,17 +387,18 @@ impl<S: System> Attempting<'_, S> {
             }
             let excluded = plan.never.iter().map(|mark| (run.excluded_at_ns(*mark), *mark)).collect();
             let tried = run.tried().clone();
-            let (outcome, wrong_at_ns) = run.finish_with_time(&mut *observer);
+            let Finished { outcome, cause, wrong_at_ns } = run.finish_with_cause(&mut *observer);
             let moments = Moments { wrong_at_ns, excluded };
-            Ok::<_, SettingsError>(Attempt { tried, moments, ..Attempt::new(CameTo::Outcome(Box::new(outcome))) })
+            Ok::<_, SettingsError>(Attempt { tried, moments, ..Attempt::new(CameTo::Outcome(Box::new(outcome), cause)) })
         }));
-        let attempt = caught.unwrap_or_else(|_| Ok(Attempt::new(CameTo::Panic(panics::take()))))?;
+        let attempt = caught.unwrap_or_else(|_| Ok(Attempt::new(CameTo::Panic(Panic::take()))))?;
         Ok(Attempt { observer: Some(observer), course, ..attempt })
     }
 }
 
 /// Runs a failing plan again to write its tape. Its last events end with the wrong answer or the excluded mark, if there is one.
-fn gather<S: System>(judged: &mut Judged, subject: &S, how: How, wrong_at_ns: Option<u64>) -> Result<(), SettingsError> {
+/// Returns whether the result is the same.
+fn gather<S: System>(judged: &mut Judged, subject: &S, how: How, wrong_at_ns: Option<u64>) -> Result<bool, SettingsError> {
     let mut recorder = Recorder::of(&judged.plan, wrong_at_ns);
     if let Some(violation) = judged.outcome.as_ref().and_then(|outcome| outcome.violation.clone()) {
         recorder = recorder.explaining(violation);
@@ -392,25 +415,25 @@ fn gather<S: System>(judged: &mut Judged, subject: &S, how: How, wrong_at_ns: Op
             failure.evidence = evidence.iter().map(ToString::to_string).collect();
         }
     }
-    if came_to.is_alike(judged.outcome.as_ref()) { Ok(()) } else { compare(judged, subject, how) }
+    Ok(came_to.is_alike(judged.outcome.as_ref()))
 }
 
-/// Runs a plan once more and compares the results.
-fn again<S: System>(judged: &mut Judged, subject: &S, how: How) -> Result<(), SettingsError> {
+/// Runs a plan once more. Returns whether the result is the same.
+fn again<S: System>(judged: &mut Judged, subject: &S, how: How) -> Result<bool, SettingsError> {
     let Attempt { came_to, cpu_ns_apart, .. } = attempt(&judged.plan, subject, how, None, Box::new(()))?;
     judged.cpu_ns_apart += cpu_ns_apart;
-    if came_to.is_alike(judged.outcome.as_ref()) { Ok(()) } else { compare(judged, subject, how) }
+    Ok(came_to.is_alike(judged.outcome.as_ref()))
 }
 
 /// Finds the place where two runs of a plan part, after they had different results. It runs the plan twice more, side
 /// by side. The difference replaces any other failure.
-fn compare<S: System>(judged: &mut Judged, subject: &S, how: How) -> Result<(), SettingsError> {
+fn compare<S: System>(ran: &mut Ran, subject: &S, how: How) -> Result<(), SettingsError> {
     // Two runs with their own threads cannot be driven step by step.
     let difference = if how.is_apart() {
-        let (plan, subject) = (Arc::clone(&judged.plan), subject.clone());
+        let (plan, subject) = (Arc::clone(&ran.judged.plan), subject.clone());
         determinism::compare_apart(move |lines| drop(watch(&plan, &subject, how, lines)))
     } else {
-        let compared = catch_unwind(AssertUnwindSafe(|| determinism::compare(&judged.plan, subject, how)));
+        let compared = catch_unwind(AssertUnwindSafe(|| determinism::compare(&ran.judged.plan, subject, how)));
         let Ok(difference) = compared else {
             let _ = panics::take();
             return Ok(()); // A panic that does not occur every time was already judged as a panic.
@@ -419,10 +442,10 @@ fn compare<S: System>(judged: &mut Judged, subject: &S, how: How) -> Result<(), 
     };
     match difference {
         Some(difference) => {
-            judged.last_events.clone_from(&difference.events);
-            judged.differs(difference.to_string());
+            ran.judged.last_events.clone_from(&difference.events);
+            ran.differs(difference.to_string());
         }
-        None => judged.differs(ELUSIVE.to_owned()),
+        None => ran.differs(ELUSIVE.to_owned()),
     }
     Ok(())
 }
@@ -433,10 +456,11 @@ mod tests {
 
     #[test]
     fn a_run_that_never_ends_is_stuck_whatever_its_file_expects() {
-        let violation = CameTo::Nothing.violation().expect("a violation");
-        assert_eq!((violation.property, Verdict::of(violation.property).code()), (Property::Stuck, 16));
+        let caught = CameTo::Nothing.caught().expect("a violation");
+        assert_eq!((caught.cause.property, Verdict::of(caught.violation.property).code()), (Property::Stuck, 16));
         for expect in [Expect::Pass, Expect::Stalls] {
-            let failure = verdict::against(&expect, Did::Violated(&violation)).expect("a failure");
+            let (failure, cause) = verdict::of_violation(&expect, &caught).expect("a failure");
+            assert_eq!(matches!(cause.symptom, Symptom::OtherEnd(..)), expect == Expect::Stalls);
             assert!(failure.message.contains("did not end within 120 s"), "{}", failure.message);
         }
         assert!(!CameTo::Nothing.is_alike(None), "a panic is something else");

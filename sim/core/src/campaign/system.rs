@@ -8,7 +8,7 @@ use squall_checkers::violation::Property;
 
 use super::crashpoints::{Part, Walk, walk};
 use super::probes::{Followed, Follower};
-use super::single::{How, Judged, Ran, follow, judge_telling};
+use super::single::{How, Ran, follow, judge_telling};
 use crate::arena::ArenaKind;
 use crate::plan::{Client, Plan};
 use crate::run::record::course::Steering;
@@ -83,7 +83,7 @@ pub trait AnySystem: Sync {
     }
 
     /// Runs a plan and judges it. It may call `failed` for a failure whose evidence is still being written.
-    fn judge(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Judged)) -> Result<Ran, SettingsError>;
+    fn judge(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Ran, SettingsError>;
 
     /// Runs a plan once for an observer. Only a run with steering keeps its course.
     fn follow(
@@ -115,7 +115,7 @@ impl dyn AnySystem + '_ {
 }
 
 impl<S: System + Sync> AnySystem for S {
-    fn judge(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Judged)) -> Result<Ran, SettingsError> {
+    fn judge(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Ran, SettingsError> {
         judge_telling(plan, self, how, failed)
     }
 

@@ -7,6 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use squall_checkers::violation::{Property, Violation};
 
 use crate::scenario::{Expect, Mark};
+use crate::system::{Caught, Cause, Symptom, Template};
 
 /// The verdict in one word. A campaign reports the first one in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -147,9 +148,25 @@ pub fn against(expect: &Expect, did: Did<'_>) -> Option<Failure> {
         (Did::Violated(violation), Expect::Stalls) => (format!("a violation of {violation}"), missed(expect)),
         (Did::Violated(violation), _) => (format!("a violation of {violation}"), Verdict::of(violation.property)),
     };
-    let wanted: Vec<_> = expect.ends().iter().map(wanted).collect();
-    let message = format!("found {found}, expected {}", wanted.join(" or "));
+    let message = format!("found {found}, expected {}", wanted(expect));
     Some(Failure { verdict, property: Property::Expect, message, evidence: evidence(did) })
+}
+
+/// As [`against`], for a run with a violation. Also returns the cause of the failure.
+pub(super) fn of_violation(expect: &Expect, Caught { violation, cause }: &Caught) -> Option<(Failure, Cause)> {
+    let failure = against(expect, Did::Violated(violation))?;
+    let cause = match failure.property == cause.property {
+        true => cause.clone(),
+        false => Cause::new(failure.property, Symptom::OtherEnd(Box::new(cause.clone()), wanted(expect))),
+    };
+    Some((failure, cause))
+}
+
+/// As [`against`], for a run without a violation. Also returns the cause of the failure.
+pub(super) fn of_sound_run(expect: &Expect, is_unavailable: bool) -> Option<(Failure, Cause)> {
+    let failure = against(expect, if is_unavailable { Did::Unavailable } else { Did::Nothing })?;
+    let cause = Cause::new(failure.property, Symptom::MissingEnd(Template::of(&failure.message)));
+    Some((failure, cause))
 }
 
 /// The failure of a run that reached a mark which its file excludes.

@@ -63,7 +63,7 @@ pub use crate::deprecated::orders;
 use crate::entropy::Entropy;
 use crate::plan::Plan;
 use crate::scenario::Mark;
-use crate::system::{Abilities, Described, Hooks, Judging, Notice, RequestOf, Setup, System, Watcher, found_by};
+use crate::system::{Abilities, Caught, Described, HISTORY, Hooks, Judging, Notice, RequestOf, Setup, System, Watcher};
 use crate::world::{ClientId, Observer, RequestHandle, Step, World, WorldEvent};
 
 /// How long clients continue after the healing, in largest election timeouts. The upper limit is half of the settle time.
@@ -127,12 +127,12 @@ enum Ending {
     /// The permanent faults leave no core, so no progress can be demanded.
     Unavailable,
     /// A property is violated.
-    Violated(Box<Violation>),
+    Violated(Box<Caught>),
 }
 
 impl Ending {
     fn found_by(check: &str, violation: Box<Violation>) -> Self {
-        Self::Violated(found_by(check, violation))
+        Self::Violated(Caught::by(check, violation))
     }
 }
 
@@ -283,11 +283,11 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 
     /// Runs to the end and judges it.
     pub fn finish(self, observer: &mut Watcher<'_, S>) -> Outcome {
-        self.finish_with_time(observer).0
+        self.finish_with_cause(observer).outcome
     }
 
-    /// As [`Self::finish`]. Also returns the time of a wrong answer to a client.
-    pub(crate) fn finish_with_time(mut self, observer: &mut Watcher<'_, S>) -> (Outcome, Option<u64>) {
+    /// As [`Self::finish`]. Also returns the cause and the time of a violation.
+    pub(crate) fn finish_with_cause(mut self, observer: &mut Watcher<'_, S>) -> finish::Finished {
         while self.ended.is_none() {
             self.step(observer);
         }
@@ -316,7 +316,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             self.tell(Notice::Acted, observer);
         }
         self.fire_triggers(observer);
-        let of_arena = |arena: &mut A| arena.violation().map(|violation| found_by("driver", violation));
+        let of_arena = |arena: &mut A| arena.violation().map(|violation| Caught::by("driver", violation));
         if let Some(violation) = self.sight_mut().violation.take().or_else(|| of_arena(&mut self.arena)) {
             self.ended = Some(Ending::Violated(violation));
         }
@@ -345,7 +345,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     }
 
     fn stuck(&mut self, why: String) {
-        self.ended.get_or_insert_with(|| Ending::Violated(Violation::new(Property::Stuck, why)));
+        self.ended.get_or_insert_with(|| Ending::Violated(Caught::new(Property::Stuck, why)));
     }
 
     fn check_budget(&mut self) {
@@ -419,7 +419,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             match self.judge_history() {
                 Some((violation, wrong_at_ns)) => {
                     self.wrong_at_ns = wrong_at_ns;
-                    self.ended = Some(Ending::found_by(finish::HISTORY, violation));
+                    self.ended = Some(Ending::found_by(HISTORY, violation));
                 }
                 // The search over the whole history treats events of one instant as concurrent, and its verdict counts.
                 None => self.clients.live = None,

@@ -1,11 +1,8 @@
-//! Checks, and lists of them. The message of a violation begins with the name of the check that found it.
+//! Checks, and lists of them.
 //!
 //! Not here: the facts that checks judge, which each system defines.
 
 use squall_checkers::violation::Violation;
-
-/// The beginning of a message that names its check.
-const PREFIX: &str = "check ";
 
 /// The moment and the node of a fact.
 #[derive(Clone, Copy, Debug)]
@@ -22,7 +19,7 @@ pub(crate) trait Check<F, K> {
     fn judge(&mut self, at: At, fact: F, known: &K) -> Option<Box<Violation>>;
 }
 
-/// Defines a list of checks, which is a check itself. Each one is named after its field, and the first violation counts.
+/// Defines a list of checks. Each one is named after its field, and the first violation counts.
 macro_rules! checks {
     ($(#[$doc:meta])* $list:ident judge $fact:ty, knowing $known:ty { $($name:ident: $check:ty,)+ }) => {
         $(#[$doc])*
@@ -31,16 +28,16 @@ macro_rules! checks {
             $(pub $name: $check,)+
         }
 
-        impl $crate::system::Check<$fact, $known> for $list {
+        impl $list {
             #[inline(always)] // The caller knows the kind of the fact, so only the checks that care for it remain.
-            fn judge(
+            pub fn judge(
                 &mut self,
                 at: $crate::system::At,
                 fact: $fact,
                 known: &$known,
-            ) -> Option<Box<squall_checkers::violation::Violation>> {
+            ) -> Option<Box<$crate::system::Caught>> {
                 $(if let Some(violation) = $crate::system::Check::judge(&mut self.$name, at, fact, known) {
-                    return Some($crate::system::found_by(stringify!($name), violation));
+                    return Some($crate::system::Caught::by(stringify!($name), violation));
                 })+
                 None
             }
@@ -48,20 +45,6 @@ macro_rules! checks {
     };
 }
 pub(crate) use checks;
-
-/// Puts the name of a check in front of a violation's message, unless one stands there.
-#[cold]
-pub(crate) fn found_by(check: &str, mut violation: Box<Violation>) -> Box<Violation> {
-    if check_of(&violation.message).is_none() {
-        violation.message = format!("{PREFIX}{}: {}", check.replace('_', "-"), violation.message);
-    }
-    violation
-}
-
-/// Splits a message into the name of its check and the rest.
-pub fn check_of(message: &str) -> Option<(&str, &str)> {
-    message.strip_prefix(PREFIX)?.split_once(": ").filter(|(name, _)| !name.contains(' '))
-}
 
 #[cfg(test)]
 mod tests {
@@ -78,16 +61,14 @@ mod tests {
         }
     }
 
-    checks! { Inner judge u64, knowing () { below_five: Below, } }
-    checks! { Outer judge u64, knowing () { below_nine: Below, inner: Inner, } }
+    checks! { Both judge u64, knowing () { below_nine: Below, below_five: Below, } }
 
     #[test]
-    fn the_first_check_that_finds_something_is_named_once() {
-        let mut list = Outer { below_nine: Below(9), inner: Inner { below_five: Below(5) } };
-        let mut message = |fact| list.judge(At { ns: 0, event: 1, node: 1 }, fact, &()).map(|violation| violation.message);
-        assert_eq!(message(4), None);
-        assert_eq!(message(5).as_deref(), Some("check below-five: found 5: too much"));
-        assert_eq!(check_of(&message(9).expect("a violation")), Some(("below-nine", "found 9: too much")));
-        assert_eq!(check_of("check the disk: it is full"), None);
+    fn the_first_check_that_finds_something_is_named() {
+        let mut list = Both { below_nine: Below(9), below_five: Below(5) };
+        let mut caught = |fact| list.judge(At { ns: 0, event: 1, node: 1 }, fact, &());
+        assert!(caught(4).is_none());
+        assert_eq!(caught(5).expect("a violation").violation.message, "check below-five: found 5: too much");
+        assert_eq!(caught(9).expect("a violation").cause.check.as_deref(), Some("below-nine"));
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! Not here: what a hook may see and do ([`Context`]), and the events of the arena ([`super::Judging`]).
 
+use squall_checkers::liveness::Demand;
 use squall_checkers::recoverability::GaveUp;
 use squall_checkers::violation::Verdict;
 use squall_raft::membership::Configuration;
@@ -63,6 +64,8 @@ pub enum Proposal<'a> {
 pub struct Standing {
     /// The demands that it does not meet now.
     pub verdict: Verdict,
+    /// The first of them, if it is a demand on any cluster. It counts only when the time is up.
+    pub unmet: Option<Demand>,
     /// True if its time is up.
     pub is_overdue: bool,
 }

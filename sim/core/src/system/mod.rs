@@ -8,10 +8,12 @@
 //! Not here: the systems themselves ([`crate::systems`]), and the trait object that campaigns use ([`crate::campaign::system`]).
 
 mod caller;
+mod cause;
 mod check;
 mod described;
 mod hooks;
 mod survey;
+mod template;
 
 use std::sync::Arc;
 
@@ -21,11 +23,13 @@ use squall_raft::process::Process;
 use squall_raft::types::NodeId;
 
 pub use self::caller::{Asked, Begin, Caller, Next, Turn};
-pub use self::check::check_of;
-pub(crate) use self::check::{At, Check, checks, found_by};
+pub(crate) use self::cause::{Caught, HISTORY};
+pub use self::cause::{Cause, Symptom};
+pub(crate) use self::check::{At, Check, checks};
 pub use self::described::{Described, Gist, Meaning, Question, Reported, View, Waits};
 pub use self::hooks::{Hooks, Notice, Proposal, Standing};
 pub use self::survey::{Facts, Survey};
+pub use self::template::Template;
 use crate::arena::{Arena, ArenaKind, DriverLimits, Watch};
 use crate::plan::Plan;
 use crate::run::clients::all::Clients;

@@ -5,15 +5,15 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use squall_checkers::violation::{Property, Violation};
+use squall_checkers::violation::Property;
 
 use crate::campaign::apart::{self, Ended};
 use crate::campaign::cpu::cpu_ns;
-use crate::campaign::panics;
+use crate::campaign::panics::{self, Panic};
 use crate::campaign::single::{How, Ran, judge_telling};
 use crate::plan::Plan;
 use crate::run::settings::SettingsError;
-use crate::system::System;
+use crate::system::{Caught, System};
 
 /// A call into the user's code is taken for an endless loop after this time, or at most twice as much.
 const CALL_LIMIT: Duration = Duration::from_secs(5);
@@ -51,7 +51,13 @@ impl Guard {
         note(Some(what));
         let returned = catch_unwind(AssertUnwindSafe(call));
         note(None);
-        returned.unwrap_or_else(|_| panics::raise(format!("{} panics {what}: {}", self.name, panics::take())))
+        returned.unwrap_or_else(|_| self.blame(what))
+    }
+
+    /// Passes on the panic of a call, with the name of the user's system.
+    fn blame(&self, what: &str) -> ! {
+        let Panic { message, place } = Panic::take();
+        Panic { message: format!("{} panics {what}: {message}", self.name), place }.raise()
     }
 
     /// Judges a plan on a thread of its own, which is left behind if a call does not return. The system must use this guard.
@@ -69,7 +75,7 @@ impl Guard {
             Ended::Left => {
                 let (what, seconds) = (before.1.unwrap_or_default(), CALL_LIMIT.as_secs());
                 let message = format!("{} hangs {what}: a call has not returned after {seconds} s", self.name);
-                return Ok(Ran::left(plan, how, &Violation::new(Property::Stuck, message)));
+                return Ok(Ran::left(plan, how, &Caught::new(Property::Stuck, message)));
             }
         };
         ran.judged.cpu_ns_apart += cpu_ns;

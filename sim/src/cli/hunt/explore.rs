@@ -12,14 +12,13 @@ use super::state::HuntState;
 use super::summary::{self, HuntSummary};
 use crate::arena::ArenaKind;
 use crate::arena::kind::Arenas;
-use crate::campaign::cause::cause;
 use crate::campaign::findings::Findings;
 use crate::campaign::pairs::Pairs;
-use crate::campaign::single::{How, Judged};
+use crate::campaign::single::{How, Ran};
 use crate::campaign::sweep::{Job, Listener, Sums, Sweep, process_cpu_ns};
 use crate::campaign::verdict::Verdict;
 use crate::cli::campaign::{Scenarios, cores};
-use crate::cli::failures::{Failures, Recorded};
+use crate::cli::failures::{self, Failures, Recorded};
 use crate::cli::interrupt::{self, Ended};
 use crate::cli::output::{self, PanicJson, Stopped};
 use crate::cli::program::program;
@@ -177,8 +176,8 @@ impl Explorer {
     /// after that.
     fn close(&self) {
         self.stop.store(true, Ordering::Relaxed);
-        for (job, judged) in self.failures.pending() {
-            self.add(&job, &Findings::of(&judged, &self.command(&job)), &Pairs::of(&judged));
+        for (job, Ran { judged, cause, .. }) in self.failures.pending() {
+            self.add(&job, &Findings::with_cause(&judged, cause.as_ref(), &self.command(&job)), &Pairs::of(&judged));
         }
         self.failures.close();
         let mut parts = self.lock();
@@ -253,17 +252,18 @@ impl Listener for Explorer {
         self.witness.began(&self.command(job));
     }
 
-    fn failed(&self, job: &Job, judged: &Judged) {
-        self.failures.expect(job, judged, &self.command(job));
+    fn run_failed(&self, job: &Job, ran: &Ran) {
+        self.failures.expect(job, ran, &self.command(job));
     }
 
-    fn ended(&self, job: &Job, judged: &Judged) {
+    fn run_ended(&self, job: &Job, ran: &Ran) {
+        let judged = &ran.judged;
         let again = self.command(job);
-        let is_counted = self.add(job, &Findings::of(judged, &again), &Pairs::of(judged));
+        let is_counted = self.add(job, &Findings::with_cause(judged, ran.cause.as_ref(), &again), &Pairs::of(judged));
         if is_counted && judged.verdict() == Verdict::Unavailable {
             *self.lock().state.unavailable.entry(self.scenarios.named[job.scenario].name.clone()).or_default() += 1;
         }
-        if is_counted && let Some(line) = self.failures.add(job, judged, &again) {
+        if is_counted && let Some(line) = self.failures.add(job, ran, &again) {
             // Saved first, because the process may be killed before its generation ends.
             self.save();
             let cpu_s = self.lock().state.cpu_ns / 1_000_000_000;
@@ -294,8 +294,7 @@ fn open_causes(folder: &Path) -> Result<BTreeMap<String, String>, Refused> {
     for file in files.map_err(|error| Refused(format!("{}: {error}", shown::path(folder))))? {
         let record = program().record(&file)?;
         if let Status::Open(_) = record.status {
-            let failure = replay::replay_on(program().system, &record)?.judged.failure;
-            causes.extend(failure.map(|failure| (cause(failure.property, &failure.message), file.display().to_string())));
+            causes.extend(failures::cause_of(&record)?.map(|cause| (cause.to_string(), file.display().to_string())));
         }
     }
     Ok(causes)

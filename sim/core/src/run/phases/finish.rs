@@ -12,10 +12,7 @@ use squall_checkers::violation::{Need, Property, Violation};
 use crate::arena::{Arena, Traffic};
 use crate::run::{Ending, Run};
 use crate::scenario::Mark;
-use crate::system::{Hooks, Judging, System, WrongAnswer, found_by};
-
-/// The name of the check of the clients' history.
-pub(crate) const HISTORY: &str = "history";
+use crate::system::{Caught, Cause, HISTORY, Hooks, Judging, System, WrongAnswer};
 
 /// Up to this many operations in flight on one key, a search may explore as many configurations as the options say.
 const IN_FLIGHT: u64 = 64;
@@ -63,16 +60,26 @@ pub struct Outcome {
     pub history: Option<String>,
 }
 
+/// An outcome, and the facts for which that released struct has no field.
+pub(crate) struct Finished {
+    pub outcome: Outcome,
+    /// The cause of its violation.
+    pub cause: Option<Cause>,
+    /// The time of a wrong answer to a client.
+    pub wrong_at_ns: Option<u64>,
+}
+
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
-    /// Ends the clients, adds the last marks and judges the clients' history. Also returns the time of a wrong answer.
-    pub(in crate::run) fn into_outcome(mut self) -> (Outcome, Option<u64>) {
+    /// Ends the clients, adds the last marks and judges the clients' history.
+    pub(in crate::run) fn into_outcome(mut self) -> Finished {
         self.close();
         let commits = self.ask(Hooks::progress);
         let unavailable = matches!(self.ended, Some(Ending::Unavailable));
-        let violation = match self.ended.take() {
-            Some(Ending::Violated(violation)) => Some(violation),
-            _ => self.arena.final_violation().map(|violation| found_by("driver", violation)).or_else(|| self.judge_at_end()),
+        let caught = match self.ended.take() {
+            Some(Ending::Violated(caught)) => Some(caught),
+            _ => self.arena.final_violation().map(|violation| Caught::by("driver", violation)).or_else(|| self.judge_at_end()),
         };
+        let (violation, cause) = caught.map(|caught| (caught.violation, caught.cause)).unzip();
         let mut inexpressible = self.arena.inexpressible();
         for (kind, count) in self.faults.inexpressible() {
             *inexpressible.entry(kind).or_default() += count;
@@ -98,15 +105,15 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             marks: self.sight().marks.counts().clone(),
             history: self.options.history.then(|| self.system.history_text(&self.judge, &self.clients)).flatten(),
         };
-        (outcome, self.wrong_at_ns)
+        Finished { outcome, cause, wrong_at_ns: self.wrong_at_ns }
     }
 
-    fn judge_at_end(&mut self) -> Option<Box<Violation>> {
+    fn judge_at_end(&mut self) -> Option<Box<Caught>> {
         let is_judged = self.options.checks && A::PROVIDES.contains(&Need::ClientHistory);
         let is_known = self.clients.live.as_mut().is_some_and(|live| live.verdict() == Some(true));
         let (violation, wrong_at_ns) = (is_judged && !is_known).then(|| self.judge_history())??;
         self.wrong_at_ns = wrong_at_ns;
-        Some(found_by(HISTORY, violation))
+        Some(Caught::by(HISTORY, violation))
     }
 
     fn close(&mut self) {

@@ -26,7 +26,7 @@ use crate::run::faults::Calm;
 use crate::run::faults::actions::Outputs;
 use crate::run::{AlarmToken, Both, Ending, Phase, Run, WORK_AFTER_HEALING, settings};
 use crate::scenario::{Mark, Quiet};
-use crate::system::{Hooks, Judging, Notice, Proposal, Standing, System, Watcher};
+use crate::system::{Caught, Hooks, Judging, Notice, Proposal, Standing, Symptom, System, Watcher};
 use crate::world::ClientId;
 
 #[cfg(doc)]
@@ -138,14 +138,14 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Ends the run if every demand is met or the time is up. Otherwise it looks again later.
     pub(in crate::run) fn poll(&mut self, observer: &mut Watcher<'_, S>) {
         let (hooks, mut cx) = self.lend(observer);
-        let Standing { verdict, is_overdue } = hooks.standing(&mut cx);
+        let Standing { verdict, unmet, is_overdue } = hooks.standing(&mut cx);
         match verdict {
             Ok(()) if self.phase == Phase::Draining && self.propose(Proposal::End { is_overdue }, observer) => {
                 self.ended.get_or_insert(Ending::Settled);
             }
             Err(violation) if is_overdue => {
                 let violation = self.ask(|_, cx| cx.with_states(violation));
-                self.fail("settling", violation);
+                self.ended.get_or_insert(Ending::Violated(Caught::by("settling", violation).showing(unmet.map(Symptom::Unmet))));
             }
             _ => self.wake(self.arena.now() + self.plan.engine.election_timeout.high.0 / 2, AlarmToken::Poll, observer),
         }

@@ -19,6 +19,7 @@ use crate::arena::Watch;
 use crate::disk::DiskFault;
 use crate::plan::Plan;
 use crate::scenario::{Event, Mark};
+use crate::system::Caught;
 use crate::world::WorldEvent;
 
 /// The facts of one run. Lists are emptied after each step.
@@ -29,7 +30,7 @@ pub struct Sight {
     pub(crate) marks: Marks,
     pub(crate) disks: Disks,
     /// The first violation.
-    pub(crate) violation: Option<Box<Violation>>,
+    pub(crate) violation: Option<Box<Caught>>,
     /// Events for triggers, with their nodes. They are kept only if a fault waits for events.
     pub(crate) happened: Vec<(Event, u64)>,
     /// Processes that have ended themselves, with the facts that may justify it.
@@ -57,7 +58,7 @@ impl Sight {
 
     /// Keeps a violation, if it is the first one.
     #[inline]
-    pub(crate) fn found(&mut self, violation: Option<Box<Violation>>) {
+    pub(crate) fn found(&mut self, violation: Option<Box<Caught>>) {
         if let Some(violation) = violation {
             self.violation.get_or_insert(violation);
         }
@@ -65,8 +66,8 @@ impl Sight {
 
     /// Keeps a violation that a check outside of any list has found.
     #[doc(hidden)]
-    pub fn found_by(&mut self, check: &str, violation: Option<Box<Violation>>) {
-        self.found(violation.map(|violation| crate::system::found_by(check, violation)));
+    pub(crate) fn found_by(&mut self, check: &str, violation: Option<Box<Violation>>) {
+        self.found(violation.map(|violation| Caught::by(check, violation)));
     }
 
     #[inline]

@@ -12,7 +12,7 @@ use crate::plan::{Client, Op, Operation, Plan, Value};
 use crate::scenario::choices::Own;
 use crate::scenario::error::{suggest, without_bom};
 use crate::scenario::text::{Kind, Text, blanked};
-use crate::scenario::{Invalid, Mark, Path, ScenarioError, Source};
+use crate::scenario::{Expect, Invalid, Mark, Path, ScenarioError, Source};
 use crate::systems::guard::Guard;
 
 /// The commands of each operation that are drawn at the start, in order to find mistakes early.
@@ -85,7 +85,7 @@ pub(crate) fn split(
     let text = Text::new(whole);
     if is_bundled {
         // Its marks are tuned to the key-value store, and its expectations to our engine. A lost quorum is the end of any system.
-        let keeps_end = operations.is_some() || whole.contains("Unavailable");
+        let keeps_end = operations.is_some() || source.scenario()?.expect == Expect::Unavailable;
         let tuned: &[&str] = if keeps_end { &["sometimes"] } else { &["sometimes", "never", "expect"] };
         let fields = Vec::from_iter(tuned.iter().filter_map(|name| text.field(name)).map(|field| text.with_comma(field)));
         // A protocol meets none of the damage that the atlas is about.

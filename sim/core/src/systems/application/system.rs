@@ -16,10 +16,9 @@ use super::replica::Replica;
 use super::typed::Code;
 use crate::campaign::crashpoints::{Part, Walk};
 use crate::campaign::probes::{Followed, Follower};
-use crate::campaign::single::{How, Judged, Ran};
+use crate::campaign::single::{How, Ran};
 use crate::campaign::system::AnySystem;
 use crate::campaign::system::Named;
-use crate::campaign::verdict::Failure;
 use crate::disk::Volume;
 use crate::plan::{Client, Operation, Plan};
 use crate::run::clients::log_order::{LogJudge, Placed, Wrong};
@@ -68,14 +67,13 @@ impl AnySystem for OwnSystem {
         operations::admit(clients, path, &*self.code, &self.name)
     }
 
-    fn judge(&self, plan: Arc<Plan>, how: How, _: &dyn Fn(&Judged)) -> Result<Ran, SettingsError> {
+    fn judge(&self, plan: Arc<Plan>, how: How, _: &dyn Fn(&Ran)) -> Result<Ran, SettingsError> {
         let subject = self.subject();
         let mut ran = Arc::clone(&subject.guard).judge(plan, subject, how)?;
-        // The engine does not have this failure with a sound state machine.
-        let differs = |failure: &&mut Failure| {
-            failure.property == Property::StateMachineSafety && !failure.message.contains("the invariant")
-        };
-        if let Some(failure) = ran.judged.failure.as_mut().filter(differs) {
+        // The engine does not have this failure with a sound state machine. The user's invariants are judged with the history.
+        let differs =
+            ran.cause.as_ref().is_some_and(|cause| cause.property == Property::StateMachineSafety && !cause.is_in_history());
+        if let Some(failure) = ran.judged.failure.as_mut().filter(|_| differs) {
             let cause = "replicas differ if a snapshot loses a part of the state, as with `#[serde(skip)]`";
             failure.message = format!("{}; look at {}: {cause}", failure.message, self.name);
         }

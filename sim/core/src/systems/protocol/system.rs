@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use squall_checkers::format::jsonl;
 use squall_checkers::history::{History, Outcome};
+use squall_checkers::liveness::Demand;
 use squall_checkers::model::kv::{Input, Kv, Output};
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::membership::Configuration;
@@ -214,15 +215,12 @@ impl Hooks<Self> for OwnProtocol {
             demands::retire_former_members(cx);
         }
         let bound_ns = cx.plan.settle_election_timeouts.saturating_mul(cx.plan.engine.election_timeout.high.0);
-        let open = || cx.clients.iter().find_map(|client| Some((client.id(), client.unanswered()?.0 + 1)));
-        let missing = is_raft.then(|| demands::missing(cx)).flatten();
-        let missing = missing.or_else(|| unserved(cx).map(|kind| format!("no {kind} that began after the healing is answered")));
-        let missing =
-            missing.or_else(|| open().map(|(client, number)| format!("operation {number} of client {client} has no outcome")));
+        let (unmet, missing) = is_raft.then(|| demands::missing(cx)).flatten().or_else(|| missing_answer(cx)).unzip();
         let violation =
             |what| Violation::new(Property::Liveness, format!("{} after the faults have ended, {what}", Nanos(bound_ns)));
         Standing {
             verdict: missing.map(violation).map_or(Ok(()), Err),
+            unmet: unmet.flatten(),
             is_overdue: cx.now_ns() - cx.healing().at_ns >= bound_ns && !(is_raft && demands::is_catching_up(cx, bound_ns)),
         }
     }
@@ -244,6 +242,15 @@ fn judge_nodes(
         Some(judge_nodes(protocol, cx, next + 1, all))
     };
     cx.with_process(NodeId(next), with_it).flatten().unwrap_or_else(|| judge_nodes(protocol, cx, next + 1, before))
+}
+
+/// The first answer that the clients of a healed cluster lack, in words, behind its demand if any cluster has that one.
+fn missing_answer(cx: &Context<'_, OwnProtocol>) -> Option<(Option<Demand>, String)> {
+    if let Some(kind) = unserved(cx) {
+        return Some((None, format!("no {kind} that began after the healing is answered")));
+    }
+    let (client, number) = cx.clients.iter().find_map(|client| Some((client.id(), client.unanswered()?.0 + 1)))?;
+    Some((Some(Demand::Outcomes), format!("operation {number} of client {client} has no outcome")))
 }
 
 /// The kind of operation, if any, that clients have tried since the healing without a single answer.

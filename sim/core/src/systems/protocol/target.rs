@@ -8,7 +8,7 @@ use squall_checkers::violation::Property;
 use crate::arena::ArenaKind;
 use crate::campaign::crashpoints::{Part, Walk};
 use crate::campaign::probes::{Followed, Follower};
-use crate::campaign::single::{How, Judged, Ran};
+use crate::campaign::single::{How, Ran};
 use crate::campaign::system::{AnySystem, Support};
 use crate::plan::{Engine, Plan};
 use crate::protocol::Protocol;
@@ -55,7 +55,7 @@ impl AnySystem for Guarded {
         (of_raft.into_iter().filter(|_| self.0.claims.is_raft).chain(of_all).collect(), Vec::new())
     }
 
-    fn judge(&self, plan: Arc<Plan>, how: How, _: &dyn Fn(&Judged)) -> Result<Ran, SettingsError> {
+    fn judge(&self, plan: Arc<Plan>, how: How, _: &dyn Fn(&Ran)) -> Result<Ran, SettingsError> {
         let protocol = self.0.anew();
         Arc::clone(&protocol.guard).judge(plan, protocol, how)
     }

@@ -2,6 +2,7 @@
 //!
 //! Not here: the answers that the clients of any protocol must get (`system`).
 
+use squall_checkers::liveness::Demand;
 use squall_raft::types::NodeId;
 
 use super::reports::Nodes;
@@ -37,14 +38,20 @@ pub(crate) fn direct_clients(cx: &mut Context<'_, OwnProtocol>) {
         cx.node_ids().filter(|node| node.0 == leader || members.has(node.0) && cx.healing().core.contains(node)).collect();
 }
 
-/// The first demand that the cluster does not meet now.
-pub(crate) fn missing(cx: &Context<'_, OwnProtocol>) -> Option<String> {
+/// The first demand that the cluster does not meet now, in words. A demand on any cluster also has its name.
+pub(crate) fn missing(cx: &Context<'_, OwnProtocol>) -> Option<(Option<Demand>, String)> {
     let Some(leader) = cx.judge.sight.cluster.leader() else {
         let is_stranded = newest(cx).all(|node| !cx.judge.raft.node(node).members.configuration().is_voter(NodeId(node)));
-        return Some(
-            if is_stranded { "nobody leads, and the newest log gives its node no vote" } else { "there is no leader" }.to_owned(),
-        );
+        return Some(match is_stranded {
+            true => (None, "nobody leads, and the newest log gives its node no vote".to_owned()),
+            false => (Some(Demand::Leader), "there is no leader".to_owned()),
+        });
     };
+    Some((None, lag(cx, leader)?))
+}
+
+/// The first node that has not committed and applied the leader's whole log, in words.
+fn lag(cx: &Context<'_, OwnProtocol>, leader: u64) -> Option<String> {
     let (raft, last) = (&cx.judge.raft, cx.judge.raft.node(leader).log.len() as u64);
     let (members, commit) = (raft.node(leader).members, raft.node(leader).commit);
     if commit < last {

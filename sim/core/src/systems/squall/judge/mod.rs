@@ -152,7 +152,7 @@ impl Judge {
     /// The first violation that the judge saw.
     #[must_use]
     pub fn violation(&self) -> Option<&Violation> {
-        self.sight.violation.as_deref()
+        self.sight.violation.as_ref().map(|caught| &*caught.violation)
     }
 
     /// Shows a fact to all checks of the engine.

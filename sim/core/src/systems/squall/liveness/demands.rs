@@ -56,7 +56,9 @@ impl<S: Subject> EngineHooks<S> {
         if !facts.committed_since_heal && (cx.healing().quiet.is_none() || is_well()) {
             probe(cx);
         }
-        Standing { verdict: facts.judge().and_then(|()| self.unmended(cx)), is_overdue: facts.is_overdue() }
+        let is_overdue = facts.is_overdue();
+        let unmet = is_overdue.then(|| facts.first_unmet()).flatten();
+        Standing { verdict: facts.judge().and_then(|()| self.unmended(cx)), unmet, is_overdue }
     }
 
     /// True if a node of the core can get all that the core's witnesses know. A witness has the end of the log only.

@@ -1,20 +1,22 @@
-//! The cause of a failure, as far as its message shows it. Failures with one cause are probably one bug.
+//! A migration: the cause of a failure of which only the message is left, as in a record.
 //!
-//! A cause is the property and the message, without everything that differs from run to run. It stays a guess: one bug may
-//! have several messages. Not here: sums of failures by cause ([`super::findings`]).
+//! It knows the wording of the releases up to 52b872dc, and does not follow later changes. Only released functions call it.
+//! Commands take the cause from the run, and run a record again to learn its cause.
 
+use squall_checkers::liveness::Demand;
 use squall_checkers::violation::Property;
 
-use crate::run::finish::HISTORY;
-use crate::system::check_of;
+use crate::system::{Cause, Symptom, Template};
 
-/// The most characters of a cause.
-const LENGTH_MAX: usize = 200;
-
-/// The demands on a healed cluster, each by words of its message. A cluster that fails one of them usually fails later ones
-/// for the same reason, so the first one counts.
-const DEMANDS: [&str; 6] =
-    ["no leader", "leaders do not stay", "nothing new is committed", "no outcome", "not answered", "replicas differ"];
+/// The demands on a healed cluster, each with words of its released message. The first one counts.
+const DEMANDS: [(Demand, &str); 6] = [
+    (Demand::Leader, "no leader"),
+    (Demand::Tenure, "leaders do not stay"),
+    (Demand::Commit, "nothing new is committed"),
+    (Demand::Outcomes, "no outcome"),
+    (Demand::Answers, "not answered"),
+    (Demand::EqualReplicas, "replicas differ"),
+];
 
 /// The cause of a failure with this property and this message.
 ///
@@ -30,80 +32,42 @@ const DEMANDS: [&str; 6] =
 /// ```
 #[must_use]
 pub fn cause(property: Property, message: &str) -> String {
-    let check = check_of(message).map(|(check, _)| check);
-    let known = match property {
-        Property::Liveness => DEMANDS.iter().find(|words| message.contains(**words)).map(|words| (*words).to_owned()),
-        Property::Panic => source_line(message),
-        Property::Expect => unexpected(message),
-        // The message is about the values of one run only.
-        Property::Linearizability if check.is_none_or(|check| check == HISTORY) => Some("no order of the operations".to_owned()),
-        _ => None,
-    };
-    format!("{property}: {}", known.unwrap_or_else(|| stable(message)))
+    of_released_message(property, message).to_string()
 }
 
-/// The line of code that panicked. The message of a panic may contain any value, and the line says enough.
-fn source_line(message: &str) -> Option<String> {
+pub(super) fn of_released_message(property: Property, message: &str) -> Cause {
+    let check = check(message);
+    let symptom = match property {
+        Property::Liveness => {
+            DEMANDS.iter().find(|(_, words)| message.contains(words)).map(|(demand, _)| Symptom::Unmet(*demand))
+        }
+        Property::Panic => source_line(message),
+        Property::Expect if message.starts_with("found a run") => Some(Symptom::MissingEnd(Template::of(message))),
+        Property::Expect => other_end(message),
+        Property::Linearizability if check.is_none_or(|check| check == "history") => Some(Symptom::WrongAnswer),
+        _ => None,
+    };
+    Cause { property, check: check.map(str::to_owned), symptom: symptom.unwrap_or_else(|| Symptom::Rule(Template::of(message))) }
+}
+
+/// The name of the check with which a message begins.
+fn check(message: &str) -> Option<&str> {
+    message.strip_prefix("check ")?.split_once(": ").map(|(name, _)| name).filter(|name| !name.contains(' '))
+}
+
+/// The line of code with which the message of a panic ends.
+fn source_line(message: &str) -> Option<Symptom> {
     let (_, place) = message.rsplit_once(" at ")?;
     let (_, line) = place.rsplit_once(':')?;
     line.parse::<u32>().ok()?;
-    Some(format!("at {place}"))
+    Some(Symptom::PanicAt(place.to_owned()))
 }
 
-/// The cause of a violation where the scenario expects something else. The message quotes the violation.
-fn unexpected(message: &str) -> Option<String> {
+/// The violation that a message quotes, and the end that the scenario expects instead.
+fn other_end(message: &str) -> Option<Symptom> {
     let (found, expected) = message.strip_prefix("found a violation of ")?.rsplit_once(", expected ")?;
     let (name, message) = found.split_once(": ")?;
-    Some(format!("found {}, expected {expected}", cause(Property::from_name(name)?, message)))
-}
-
-/// The first line of a message, with `_` for each number, hash, list and quoted name. Brackets with such details are left out.
-fn stable(message: &str) -> String {
-    let mut rest = message.lines().next().unwrap_or_default();
-    let mut out = String::new();
-    while let Some(first) = rest.chars().next() {
-        let (part, behind) = rest.split_at(length(rest, first));
-        match first {
-            '(' if is_detail(part) => out.truncate(out.trim_end().len()),
-            '[' | '"' | '`' => out.push('_'),
-            _ if is_detail(part) => out.push('_'),
-            _ => out.push_str(part),
-        }
-        rest = behind;
-    }
-    out.chars().take(LENGTH_MAX).collect()
-}
-
-/// The length of the first part of a text: a quoted name, a bracket with its content, a word, or a single character.
-fn length(text: &str, first: char) -> usize {
-    let end = match first {
-        '"' | '`' => text[1..].find(first).map(|at| at + 2),
-        '(' | '[' => behind_bracket(text),
-        _ if first.is_alphanumeric() => text.find(|c: char| !c.is_alphanumeric()),
-        _ => Some(first.len_utf8()),
-    };
-    end.unwrap_or(text.len())
-}
-
-/// The place behind the bracket that a text begins with.
-fn behind_bracket(text: &str) -> Option<usize> {
-    let mut depth = 0_usize;
-    for (at, c) in text.char_indices() {
-        match c {
-            '(' | '[' => depth += 1,
-            ')' | ']' => depth -= 1,
-            _ => {}
-        }
-        if depth == 0 {
-            return Some(at + 1);
-        }
-    }
-    None
-}
-
-/// True for numbers, hashes and optional values, and for text that contains numbers or quotes.
-fn is_detail(part: &str) -> bool {
-    part.contains(|c: char| c.is_ascii_digit() || c == '"') || matches!(part, "Some" | "None")
+    Some(Symptom::OtherEnd(Box::new(of_released_message(Property::from_name(name)?, message)), expected.to_owned()))
 }
 
 #[cfg(test)]
@@ -189,7 +153,15 @@ mod tests {
         assert_eq!(causes.len(), 5, "{causes:?}");
     }
 
-    /// The words in [`DEMANDS`] are those of the judge.
+    #[test]
+    fn a_released_message_names_its_check_and_its_first_demand() {
+        let message =
+            "check settling: 40 election timeouts after everything was healed, 1 operation has no outcome; replicas differ";
+        let Cause { check: name, symptom, .. } = of_released_message(Property::Liveness, message);
+        assert_eq!((name.as_deref(), symptom), (Some("settling"), Symptom::Unmet(Demand::Outcomes)));
+        assert_eq!(check("check the disk: it is full"), None);
+    }
+
     #[test]
     fn a_cluster_without_progress_is_known_by_the_first_demand_that_it_fails() {
         let replica = Replica { node: 1, last_index: 9, commit_index: 9, applied_index: 9, digest: 5 };
@@ -215,9 +187,9 @@ mod tests {
             EndOfRun { owed: vec![(1, 7)], replicas: apart.clone(), ..well.clone() },
             EndOfRun { replicas: apart, outside: vec![3], ..well },
         ];
-        for (end, words) in ends.iter().zip(DEMANDS) {
-            let violation = end.judge().expect_err("something is missing");
-            assert_eq!(cause(violation.property, &violation.message), format!("liveness: {words}"), "{violation}");
+        for (end, (demand, words)) in ends.iter().zip(DEMANDS) {
+            assert_eq!(end.first_unmet(), Some(demand));
+            assert_eq!(cause(Property::Liveness, &format!("at 7 ns, {words}")), format!("liveness: {words}"));
         }
     }
 

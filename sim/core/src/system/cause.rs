@@ -1,0 +1,134 @@
+//! The cause of a failure, stated by the code that finds it. Failures with one cause are probably one bug.
+//!
+//! Shrinking, hunts and hints decide by the cause, and never search a message. It travels beside the released types, which
+//! cannot gain a field. Not here: the causes of single events ([`crate::run::record`]).
+
+use std::fmt;
+
+use squall_checkers::liveness::Demand;
+use squall_checkers::violation::{Property, Violation};
+
+use super::Template;
+
+/// The name of the check of the clients' history.
+pub(crate) const HISTORY: &str = "history";
+
+/// A failure without everything that differs from run to run. Its text is its name in summaries and in the state of a hunt.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Cause {
+    /// The violated property.
+    pub property: Property,
+    /// The check that has found it. A panic, for example, needs none.
+    pub check: Option<String>,
+    /// The way in which the property is violated.
+    pub symptom: Symptom,
+}
+
+/// The way in which a property is violated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Symptom {
+    /// A healed cluster does not meet this demand.
+    Unmet(Demand),
+    /// A client has got a wrong answer. All such histories count as one cause.
+    WrongAnswer,
+    /// The code has panicked at this file and line.
+    PanicAt(String),
+    /// A run has a violation with this cause, and its file expects this other end.
+    OtherEnd(Box<Cause>, String),
+    /// A run violates nothing, but lacks the end that its file expects.
+    MissingEnd(Template),
+    /// Any other rule is broken.
+    Rule(Template),
+}
+
+impl Cause {
+    /// The cause of a failure that no check has found.
+    #[must_use]
+    pub const fn new(property: Property, symptom: Symptom) -> Self {
+        Self { property, check: None, symptom }
+    }
+
+    /// As [`Self::new`], for the rule that a message states.
+    pub(crate) fn rule(property: Property, message: &str) -> Self {
+        Self::new(property, Symptom::Rule(Template::of(message)))
+    }
+
+    /// Returns whether the check of the clients' history has found it.
+    pub(crate) fn is_in_history(&self) -> bool {
+        self.check.as_deref() == Some(HISTORY)
+    }
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: ", self.property)?;
+        match &self.symptom {
+            Symptom::Unmet(demand) => f.write_str(demand.failure_name()),
+            Symptom::WrongAnswer => f.write_str("no order of the operations"),
+            Symptom::PanicAt(place) => write!(f, "at {place}"),
+            Symptom::OtherEnd(found, expected) => write!(f, "found {found}, expected {expected}"),
+            Symptom::MissingEnd(template) | Symptom::Rule(template) => template.fmt(f),
+        }
+    }
+}
+
+/// A violation with its cause. It is boxed, so that a check which finds nothing returns one word.
+#[derive(Clone, Debug)]
+pub(crate) struct Caught {
+    pub violation: Box<Violation>,
+    pub cause: Cause,
+}
+
+impl Caught {
+    /// A violation that shows without a check.
+    #[cold]
+    pub fn new(property: Property, message: String) -> Box<Self> {
+        Box::new(Self { cause: Cause::rule(property, &message), violation: Violation::new(property, message) })
+    }
+
+    /// A violation that a check has found. Its message then begins with the name of the check.
+    #[cold]
+    pub fn by(check: &str, mut violation: Box<Violation>) -> Box<Self> {
+        let check = check.replace('_', "-");
+        violation.message = format!("check {check}: {}", violation.message);
+        let cause = Cause { check: Some(check), ..Cause::rule(violation.property, &violation.message) };
+        let is_wrong_answer = cause.property == Property::Linearizability && cause.is_in_history();
+        Box::new(Self { violation, cause }).showing(is_wrong_answer.then_some(Symptom::WrongAnswer))
+    }
+
+    /// States the symptom, if more is known than a broken rule.
+    pub fn showing(mut self: Box<Self>, symptom: Option<Symptom>) -> Box<Self> {
+        if let Some(symptom) = symptom {
+            self.cause.symptom = symptom;
+        }
+        self
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn cause(check: &str, property: Property, message: &str) -> Cause {
+        Caught::by(check, Violation::new(property, message.to_owned())).cause
+    }
+
+    #[test]
+    fn no_words_of_a_message_choose_the_check_or_the_symptom() {
+        for message in ["check history: no leader", "found a run that passed", "it stops at lib.rs:7"] {
+            for property in Property::ALL {
+                let Cause { check, symptom, .. } = cause("own_terms", property, message);
+                assert_eq!(check.as_deref(), Some("own-terms"));
+                assert!(matches!(symptom, Symptom::Rule(_)), "{property}: {message}");
+            }
+            assert_eq!(cause(HISTORY, Property::Linearizability, message).symptom, Symptom::WrongAnswer);
+        }
+    }
+
+    #[test]
+    fn the_rules_of_one_check_are_different_causes() {
+        let of = |message| cause("audit", Property::Bounded, message);
+        assert_eq!(of("node 1 keeps 7 reads"), of("node 3 keeps 12 reads"));
+        assert_ne!(of("node 1 keeps 7 reads"), of("node 1 keeps 7 sessions"));
+    }
+}
