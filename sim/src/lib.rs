@@ -52,4 +52,5 @@ use squall_core::story;
 use squall_core::system;
 pub use squall_core::{arena, clock, disk, network, run, world};
 pub use squall_entropy as entropy;
+use squall_language::extras;
 pub use squall_language::plan;

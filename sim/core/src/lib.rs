@@ -35,6 +35,6 @@ pub mod story;
 mod deprecated;
 
 use squall_entropy as entropy;
-use squall_language::{plan, scenario};
+use squall_language::{extras, plan, scenario};
 #[cfg(feature = "harness")]
 use systems::protocol;

@@ -6,6 +6,8 @@ pub mod scenario;
 
 pub mod plan;
 
+pub mod extras;
+
 mod deprecated;
 
 use squall_entropy as entropy;

@@ -18,6 +18,7 @@ pub use super::tally::{RUNS_FOR_MARKS, Tally, UNAVAILABLE_ONE_IN, Untried};
 use super::vacuity::{self, SEARCHED_RUNS_MAX};
 use super::verdict::{Failure, Verdict};
 use crate::arena::ArenaKind;
+use crate::extras::ScenarioExtras;
 use crate::plan::draw::stems;
 use crate::run::settings::SettingsError;
 use crate::run::subject::Subject;
@@ -111,6 +112,20 @@ impl Listener for EndListener<'_> {
     }
 }
 
+/// The system of a sweep, with the settings that it has read from the scenarios.
+#[derive(Clone, Copy)]
+pub(crate) struct Tested<'a> {
+    pub system: &'a dyn AnySystem,
+    /// One for each scenario, or none at all.
+    pub extras: &'a [ScenarioExtras],
+}
+
+impl<'a> Tested<'a> {
+    const fn plain(system: &'a dyn AnySystem) -> Self {
+        Self { system, extras: &[] }
+    }
+}
+
 /// The settings of a sweep.
 pub struct Sweep<'a> {
     /// The scenarios.
@@ -134,7 +149,7 @@ impl Sweep<'_> {
     /// # Panics
     /// If a job panics outside of the system under test, after all other jobs are done.
     pub fn run(&self, progress: &(dyn Fn(&Job, &Judged) + Sync)) -> Result<Report, (String, SettingsError)> {
-        self.report(key_value(), progress)
+        self.report(Tested::plain(key_value()), progress)
     }
 
     /// As [`Self::run`], with another state machine.
@@ -149,16 +164,12 @@ impl Sweep<'_> {
         subject: &S,
         progress: &(dyn Fn(&Job, &Judged) + Sync),
     ) -> Result<Report, (String, SettingsError)> {
-        self.report(subject, progress)
+        self.report(Tested::plain(subject), progress)
     }
 
-    fn report(
-        &self,
-        system: &dyn AnySystem,
-        progress: &(dyn Fn(&Job, &Judged) + Sync),
-    ) -> Result<Report, (String, SettingsError)> {
+    fn report(&self, tested: Tested<'_>, progress: &(dyn Fn(&Job, &Judged) + Sync)) -> Result<Report, (String, SettingsError)> {
         let sums = Sums::new(self.scenarios).keeping_failures();
-        self.run_in_arenas(&|_| self.how.arena, &sums, system, &EndListener(progress))?;
+        self.run_in_arenas(&|_| self.how.arena, &sums, tested, &EndListener(progress))?;
         let report = sums.take(self);
         if let Some((Job { scenario, seed, .. }, said)) = report.panicked.first() {
             panic!("{} seed {seed}: {said}", self.scenarios[*scenario].name);
@@ -176,7 +187,7 @@ impl Sweep<'_> {
         subject: &S,
         listener: &dyn Listener,
     ) -> Result<(), (String, SettingsError)> {
-        self.run_in_arenas(&|_| self.how.arena, sums, subject, listener)
+        self.run_in_arenas(&|_| self.how.arena, sums, Tested::plain(subject), listener)
     }
 
     /// As [`Self::run_into`], with an arena for each job.
@@ -184,16 +195,17 @@ impl Sweep<'_> {
         &self,
         arena_of: &(dyn Fn(&Job) -> ArenaKind + Sync),
         sums: &Sums,
-        system: &dyn AnySystem,
+        tested: Tested<'_>,
         listener: &dyn Listener,
     ) -> Result<(), (String, SettingsError)> {
         let (next, before) = (AtomicUsize::new(0), lock(&sums.0).ask(self.jobs.len()));
-        lock(&sums.0).cannot = system.support().cannot;
+        lock(&sums.0).cannot = tested.system.support().cannot;
+        lock(&sums.0).listed_marks = tested.extras.iter().map(|extras| extras.marks.clone()).collect();
         let refused = Mutex::new(None);
         let work = || {
             while let Some((i, job)) = self.take(&next) {
                 // A panic leaves only data of this job half changed.
-                match catch_unwind(AssertUnwindSafe(|| self.run_job(system, job, arena_of(job), listener))) {
+                match catch_unwind(AssertUnwindSafe(|| self.run_job(tested, job, arena_of(job), listener))) {
                     Ok(Ok((ran, cpu_ns))) => lock(&sums.0).add(before + i, job, ran, cpu_ns),
                     Ok(Err(error)) => {
                         lock(&refused).get_or_insert((self.scenarios[job.scenario].name.clone(), error));
@@ -222,7 +234,7 @@ impl Sweep<'_> {
         subject: &S,
         listener: &dyn Listener,
     ) -> Result<(), (String, SettingsError)> {
-        self.search(sums, subject, listener)
+        self.search(sums, Tested::plain(subject), listener)
     }
 
     /// Runs all jobs, and then searches for missing marks.
@@ -230,15 +242,15 @@ impl Sweep<'_> {
     pub(crate) fn run_and_search(
         &self,
         sums: &Sums,
-        system: &dyn AnySystem,
+        tested: Tested<'_>,
         listener: &dyn Listener,
     ) -> Result<(), (String, SettingsError)> {
         lock(&sums.0).searches = true;
-        self.run_in_arenas(&|_| self.how.arena, sums, system, listener)?;
-        self.search(sums, system, listener)
+        self.run_in_arenas(&|_| self.how.arena, sums, tested, listener)?;
+        self.search(sums, tested, listener)
     }
 
-    fn search(&self, sums: &Sums, system: &dyn AnySystem, listener: &dyn Listener) -> Result<(), (String, SettingsError)> {
+    fn search(&self, sums: &Sums, tested: Tested<'_>, listener: &dyn Listener) -> Result<(), (String, SettingsError)> {
         lock(&sums.0).searches = true;
         let mut last_seeds = vec![0; self.scenarios.len()];
         for job in self.jobs {
@@ -255,7 +267,7 @@ impl Sweep<'_> {
                 return Ok(());
             }
             listener.more(jobs.len());
-            Sweep { jobs: &jobs, ..*self }.run_in_arenas(&|_| self.how.arena, sums, system, listener)?;
+            Sweep { jobs: &jobs, ..*self }.run_in_arenas(&|_| self.how.arena, sums, tested, listener)?;
         }
     }
 
@@ -270,7 +282,7 @@ impl Sweep<'_> {
     /// Runs a job. Returns the result and its CPU time.
     fn run_job(
         &self,
-        system: &dyn AnySystem,
+        tested: Tested<'_>,
         job: &Job,
         arena: ArenaKind,
         listener: &dyn Listener,
@@ -278,9 +290,10 @@ impl Sweep<'_> {
         let began = cpu_ns();
         listener.began(job);
         let named = &self.scenarios[job.scenario];
-        let plan = Arc::new(system.plan(named, job.seed));
+        let plan =
+            Arc::new(tested.system.plan(named, tested.extras.get(job.scenario).unwrap_or(&ScenarioExtras::default()), job.seed));
         let how = How { arena, twice: job.twice, ..self.how };
-        let ran = system.judge(plan, how, &|ran| listener.run_failed(job, ran))?;
+        let ran = tested.system.judge(plan, how, &|ran| listener.run_failed(job, ran))?;
         let cpu_ns = cpu_ns().saturating_sub(began) + ran.judged.cpu_ns_apart;
         listener.run_ended(job, &ran);
         Ok((ran, cpu_ns))
@@ -296,6 +309,8 @@ struct Parts {
     /// The names of the faults, by scenario.
     stems: Vec<Vec<String>>,
     tallies: Vec<Tally>,
+    /// The marks of a user's system that each scenario lists.
+    listed_marks: Vec<Vec<String>>,
     /// The marks of a user's system that were reached, each behind its scenario.
     own_marks: BTreeSet<(usize, String)>,
     /// The capabilities that the system lacks.
@@ -338,9 +353,9 @@ impl Sums {
 
     /// For each scenario, the listed marks of a user's system that enough runs have missed.
     #[cfg(feature = "cli")]
-    pub(crate) fn missed_own_marks(&self, scenarios: &[Named]) -> Vec<Vec<String>> {
+    pub(crate) fn missed_own_marks(&self) -> Vec<Vec<String>> {
         let parts = lock(&self.0);
-        scenarios.iter().enumerate().map(|(at, named)| parts.missed_own_marks(at, named)).collect()
+        (0..parts.tallies.len()).map(|at| parts.missed_own_marks(at)).collect()
     }
 
     /// Takes the sums so far. Runs of this sweep that end later are not counted.
@@ -387,12 +402,12 @@ impl Parts {
     }
 
     fn misses_mark(&self, at: usize, named: &Named, tally: &Tally) -> bool {
-        !tally.missing(&named.scenario).is_empty() || !self.missed_own_marks(at, named).is_empty()
+        !tally.missing(&named.scenario).is_empty() || !self.missed_own_marks(at).is_empty()
     }
 
-    fn missed_own_marks(&self, at: usize, named: &Named) -> Vec<String> {
+    fn missed_own_marks(&self, at: usize) -> Vec<String> {
         let has_enough_runs = self.tallies.get(at).is_some_and(|tally| tally.runs >= RUNS_FOR_MARKS);
-        let listed = named.scenario.disk.choices.own.marks.iter().cloned();
+        let listed = self.listed_marks.get(at).into_iter().flatten().cloned();
         listed.filter(|mark| has_enough_runs && !self.own_marks.contains(&(at, mark.clone()))).collect()
     }
 

@@ -10,33 +10,17 @@ use super::arguments::Run;
 use super::failures::{Failures, Recorded};
 use super::histories::Histories;
 use super::interrupt::{self, Ended};
+use super::loaded::Scenarios;
 use super::output::{self, PanicJson, RunJson, Stopped};
 use super::program::program;
 use super::progress::Progress;
 use super::run::wall;
 use super::witness::Witness;
-use super::{INTERRUPTED, PANIC, Refused, USAGE, shell, shown, summary};
-use crate::arena::ArenaKind;
+use super::{INTERRUPTED, PANIC, Refused, USAGE, shown, summary};
 use crate::campaign::single::{How, Ran};
-use crate::campaign::sweep::{Job, Listener, Named, Report, Sums, Sweep, Tally};
+use crate::campaign::sweep::{Job, Listener, Report, Sums, Sweep, Tally};
 use crate::campaign::verdict::Verdict;
 use crate::run::Options;
-
-/// The scenarios of a campaign.
-pub(super) struct Scenarios {
-    pub named: Vec<Named>,
-    /// For each scenario, the argument that names it on a command line.
-    pub arguments: Vec<String>,
-}
-
-impl Scenarios {
-    /// The command that runs a job again.
-    pub fn replay(&self, job: &Job, arena: ArenaKind) -> String {
-        let (scenario, seed) = (&self.arguments[job.scenario], job.seed);
-        let arena = if arena == ArenaKind::default() { String::new() } else { format!(" --arena {arena}") };
-        format!("{} replay {scenario} --seed {seed}{arena}", shell::command())
-    }
-}
 
 /// The state that workers and the summary share.
 pub(super) struct Campaign {
@@ -89,7 +73,7 @@ impl Campaign {
             },
             move || {
                 eprint!("{greeting}");
-                workers.sweep().run_and_search(&workers.sums, program().system, &*workers)
+                workers.sweep().run_and_search(&workers.sums, workers.scenarios.tested(), &*workers)
             },
         );
         self.progress.bar.finish_and_clear();
@@ -99,7 +83,7 @@ impl Campaign {
             Ended::Enough => Some(Stopped::TimeLimit),
             Ended::Done(_) => None,
         };
-        let missed = self.sums.missed_own_marks(&self.scenarios.named);
+        let missed = self.sums.missed_own_marks();
         let mut report = self.sums.take(&self.sweep());
         if arguments.strict {
             report.tallies.iter_mut().for_each(Tally::be_strict);

@@ -45,9 +45,9 @@ struct CrashFailureJson {
 }
 
 pub(super) fn crashpoints(arguments: &Crashpoints) -> Result<u8, Refused> {
-    let named = run::load_one(&arguments.scenario)?;
+    let scenario = run::load_one(&arguments.scenario)?;
     let seed = arguments.seed.unwrap_or_else(run::drawn_and_said);
-    let plan = Arc::new(program().system.plan(&named, seed));
+    let plan = Arc::new(scenario.plan(seed));
     let part = Part { only: arguments.only, every: arguments.every, failures_max: FAILURES_MAX };
     let how = How {
         #[cfg(feature = "mutants")]
@@ -60,7 +60,7 @@ pub(super) fn crashpoints(arguments: &Crashpoints) -> Result<u8, Refused> {
     let otherwise = if has_crashed { Verdict::Pass } else { Verdict::Vacuous };
     let verdict = walked.failures.first().map_or(otherwise, |(_, violation)| Verdict::of(violation.property));
     if arguments.json {
-        output::json(&json(&named.name, seed, verdict, stopped, &walked))?;
+        output::json(&json(&scenario.named[0].name, seed, verdict, stopped, &walked))?;
     } else {
         let again = again(arguments, seed);
         show(&arguments.scenario, seed, &again, &walked, verdict);

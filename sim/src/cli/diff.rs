@@ -57,8 +57,7 @@ fn lines(what: &str) -> Result<Vec<String>, Refused> {
         return Err(ScenarioError::of_file(what, "no such file", "a trace file, a seed file, or NAME@SEED").into());
     };
     let seed: u64 = seed.parse().map_err(|_| ScenarioError::of_file(what, format!("seed {seed:?}"), "a number"))?;
-    let named = run::load_one(name)?;
-    trace(program().system.plan(&named, seed), How::default())
+    trace(run::load_one(name)?.plan(seed), How::default())
 }
 
 /// The trace of a run.

@@ -20,6 +20,7 @@ pub(crate) mod failures;
 mod histories;
 mod hunt;
 mod interrupt;
+pub(crate) mod loaded;
 mod logging;
 mod output;
 pub(crate) mod program;

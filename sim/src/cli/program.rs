@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use crate::campaign::system::{AnySystem, Named, key_value};
+use crate::extras::ScenarioExtras;
 use crate::scenario::error::read_file;
 use crate::scenario::{self, ScenarioError, Source};
 use crate::seeds::record::Record;
@@ -35,7 +36,7 @@ impl Program {
     }
 
     /// Reads a scenario.
-    pub fn read(&self, source: &Source) -> Result<Named, ScenarioError> {
+    pub fn read(&self, source: &Source) -> Result<(Named, ScenarioExtras), ScenarioError> {
         self.system.read(source, scenario::load::is_bundled(source))
     }
 

@@ -116,11 +116,11 @@ fn record(arguments: &Replay) -> Result<Option<Record>, Refused> {
 }
 
 fn seed(arguments: &Replay) -> Result<(Replayed, How), Refused> {
-    let named = run::load_one(&arguments.what)?;
+    let scenario = run::load_one(&arguments.what)?;
     let seed = arguments.seed.unwrap_or_else(run::drawn_and_said);
     let how = How { arena: arguments.arena.unwrap_or_default(), twice: true, ..How::default() };
     let system = program().system;
-    let judged = system.judge(Arc::new(system.plan(&named, seed)), how, &|_| ())?.judged;
+    let judged = system.judge(Arc::new(scenario.plan(seed)), how, &|_| ())?.judged;
     Ok((Replayed { judged, edited: false, same_hash: None, stale: Vec::new(), bug: None }, how))
 }
 

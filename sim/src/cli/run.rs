@@ -3,10 +3,11 @@
 //! This file turns the arguments into scenarios and jobs. Read next: [`super::campaign`], which runs them.
 
 use super::arguments::Run;
-use super::campaign::{Campaign, Scenarios};
+use super::campaign::Campaign;
+use super::loaded::Scenarios;
 use super::program::program;
 use super::{Refused, shell};
-use crate::campaign::sweep::{Job, Named};
+use crate::campaign::sweep::Job;
 use crate::scenario::load::BUNDLED;
 use crate::scenario::{self, ScenarioError, Source};
 
@@ -15,9 +16,7 @@ const RUNS_MAX: u64 = 100_000_000;
 
 pub(super) fn run(arguments: &Run) -> Result<u8, Refused> {
     arguments.arena.built()?;
-    let sources = load(&arguments.scenarios)?;
-    let arguments_again = sources.iter().map(|(_, source)| argument(source)).collect();
-    let scenarios = Scenarios { named: sources.into_iter().map(|(named, _)| named).collect(), arguments: arguments_again };
+    let scenarios = load(&arguments.scenarios)?;
     let runs = arguments.seeds.saturating_mul(scenarios.named.len() as u64);
     if runs > RUNS_MAX {
         return Err(Refused(format!("found {runs} runs, expected at most {RUNS_MAX}: `squall hunt` has no such limit")));
@@ -31,7 +30,7 @@ pub(super) fn run(arguments: &Run) -> Result<u8, Refused> {
 }
 
 /// Loads the scenarios that the arguments name. The errors of all files are reported together, before anything runs.
-pub(super) fn load(arguments: &[String]) -> Result<Vec<(Named, Source)>, Refused> {
+pub(super) fn load(arguments: &[String]) -> Result<Scenarios, Refused> {
     let mut sources = Vec::new();
     let mut errors = Vec::new();
     for argument in arguments {
@@ -43,29 +42,23 @@ pub(super) fn load(arguments: &[String]) -> Result<Vec<(Named, Source)>, Refused
     if arguments.is_empty() {
         sources = (program().scenarios)()?;
     }
-    let mut named = Vec::new();
-    for source in sources {
-        match program().read(&source) {
-            Ok(scenario) => named.push((scenario, source)),
-            Err(error) => errors.push(error.to_string()),
-        }
-    }
-    if errors.is_empty() { Ok(named) } else { Err(Refused(errors.join("\n"))) }
+    let mut scenarios = Scenarios::default();
+    errors.extend(sources.into_iter().filter_map(|source| scenarios.add(source).err()).map(|error| error.to_string()));
+    if errors.is_empty() { Ok(scenarios) } else { Err(Refused(errors.join("\n"))) }
 }
 
 /// Loads the scenario of a name, a file, or a folder with only one scenario.
-pub(super) fn load_one(what: &str) -> Result<Named, Refused> {
-    let mut scenarios = load(&[what.to_owned()])?;
-    let found = format!("{} scenarios", scenarios.len());
-    match (scenarios.pop(), scenarios.is_empty()) {
-        (Some((named, _)), true) => Ok(named),
-        _ => Err(ScenarioError::of_file(what, found, "one").into()),
+pub(super) fn load_one(what: &str) -> Result<Scenarios, Refused> {
+    let scenarios = load(&[what.to_owned()])?;
+    match scenarios.named.len() {
+        1 => Ok(scenarios),
+        count => Err(ScenarioError::of_file(what, format!("{count} scenarios"), "one").into()),
     }
 }
 
 /// The argument that names exactly this scenario on a command line. It is the name only if the bundled
 /// scenario has the same text.
-pub(crate) fn argument(source: &Source) -> String {
+pub(super) fn argument(source: &Source) -> String {
     let is_bundled = BUNDLED.iter().any(|(name, text)| (*name, *text) == (&*source.name, &*source.text));
     shell::quoted(if is_bundled { &source.name } else { &source.file })
 }

@@ -5,6 +5,7 @@ use std::io::Write as _;
 use std::sync::atomic::AtomicBool;
 
 use super::arguments::Scenario;
+use super::loaded::Scenarios;
 use super::program::program;
 use super::{Refused, USAGE, output, shell};
 use crate::campaign::single::How;
@@ -75,18 +76,19 @@ fn lint(arguments: &[String]) -> Result<u8, Refused> {
 
 /// Finds faults that never take effect. Only runs can show that. The runs stop when each fault took effect once, or at a limit.
 fn untried(source: &Source) -> Result<Vec<Finding>, Refused> {
-    let named = [program().read(source)?];
+    let read = Scenarios::of(source)?;
+    let named = &read.named;
     let scenario = &named[0].scenario;
-    let (sums, stop) = (Sums::new(&named), AtomicBool::new(false));
+    let (sums, stop) = (Sums::new(named), AtomicBool::new(false));
     let how = How { options: Options { checks: false, ..Options::default() }, ..How::default() };
-    let sweep = |jobs| Sweep { scenarios: &named, jobs, workers: 1, how, stop: &stop };
+    let sweep = |jobs| Sweep { scenarios: named, jobs, workers: 1, how, stop: &stop };
     let runs = TRIED_FOR.0.checked_div(scenario.safety.0).unwrap_or(0).min(RUNS_FOR_MARKS);
     let jobs: Vec<Job> = (1..=runs).map(|seed| Job { scenario: 0, seed, twice: false }).collect();
     for job in jobs.chunks(1) {
         if sums.all_tried() {
             break; // Most scenarios need a single run.
         }
-        sweep(job).run_in_arenas(&|_| how.arena, &sums, program().system, &()).map_err(|(_, error)| error)?;
+        sweep(job).run_in_arenas(&|_| how.arena, &sums, read.tested(), &()).map_err(|(_, error)| error)?;
     }
     let tally = sums.take(&sweep(&[])).tallies.remove(0);
     let planned = |fault: &usize| tally.attempts[*fault].planned;

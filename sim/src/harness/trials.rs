@@ -16,6 +16,7 @@ use crate::campaign::single::{How, Judged, Ran};
 use crate::campaign::sweep::{Job, Listener, RUNS_FOR_MARKS, Sums, Sweep, Tally, Untried};
 use crate::cli::aftermath::{self, Aftermath};
 use crate::cli::failures::replay_command;
+use crate::cli::loaded::Scenarios;
 use crate::cli::program::program;
 use crate::cli::{failures, run, summary};
 use crate::scenario::Source;
@@ -81,16 +82,16 @@ impl Listener for FailFast {
 }
 
 fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<(), Failed> {
-    let system = program().system;
-    let named = [program().read(source)?];
+    let read = Scenarios::of(source)?;
+    let named = &read.named;
     let jobs = Vec::from_iter((0..count).map(|n| Job { scenario: 0, seed: base.wrapping_add(n), twice: n == 0 }));
     let listener = FailFast::default();
-    let sweep = Sweep { scenarios: &named, jobs: &jobs, workers: 1, how: How::default(), stop: &listener.stop };
-    let sums = Sums::new(&named);
-    sweep.run_and_search(&sums, system, &listener).map_err(|(name, error)| format!("{name}: {error}"))?;
-    let missed = sums.missed_own_marks(&named);
+    let sweep = Sweep { scenarios: named, jobs: &jobs, workers: 1, how: How::default(), stop: &listener.stop };
+    let sums = Sums::new(named);
+    sweep.run_and_search(&sums, read.tested(), &listener).map_err(|(name, error)| format!("{name}: {error}"))?;
+    let missed = sums.missed_own_marks();
     let report = sums.take(&sweep);
-    let again = |seed| format!("{} replay {} --seed {seed}", shell::command(), run::argument(source));
+    let again = |seed| read.replay(&Job { scenario: 0, seed, twice: false }, sweep.how.arena);
     if let Some((job, said)) = report.panicked.first() {
         return Err(format!("seed {}: {}\n  again: {}", job.seed, program().blame(said), again(job.seed)).into());
     }
@@ -110,12 +111,12 @@ fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<(), F
         .into());
     }
     let hits_nobody = |tally: &Tally| tally.leaders == 0 && tally.untried.values().any(|why| *why == Untried::Never);
-    if !system.support().shows_leaders && report.tallies.iter().any(hits_nobody) {
+    if !program().system.support().shows_leaders && report.tallies.iter().any(hits_nobody) {
         return Err(
             "found a fault that hit nobody, and no leader; expected a call of `io.leads`, or faults with other targets".into()
         );
     }
-    let vacuous = summary::vacuous(&named, &report, &missed);
+    let vacuous = summary::vacuous(named, &report, &missed);
     if vacuous.is_empty() { Ok(()) } else { Err(format!("{} (SQUALL_SEED={base})", vacuous.trim()).into()) }
 }
 

@@ -10,11 +10,11 @@ use super::crashpoints::{Part, Walk, walk};
 use super::probes::{Followed, Follower};
 use super::single::{How, Ran, follow, judge_telling};
 use crate::arena::ArenaKind;
+use crate::extras::ScenarioExtras;
 use crate::plan::{Client, Plan};
 use crate::run::record::course::Steering;
 use crate::run::settings::SettingsError;
 use crate::run::subject::KvSubject;
-use crate::scenario::choices::Own;
 use crate::scenario::{Capability, Invalid, Path, Scenario, ScenarioError, Source};
 use crate::system::System;
 
@@ -58,12 +58,12 @@ pub fn key_value() -> &'static dyn AnySystem {
 /// Turns scenarios into plans, and plans into verdicts.
 pub trait AnySystem: Sync {
     /// Takes the fields that only this system knows out of a scenario's text. Lines and columns stay as they are.
-    fn split(&self, source: &Source, _is_bundled: bool) -> Result<(String, Own), ScenarioError> {
-        Ok((source.text.clone(), Own::default()))
+    fn split(&self, source: &Source, _is_bundled: bool) -> Result<(String, ScenarioExtras), ScenarioError> {
+        Ok((source.text.clone(), ScenarioExtras::default()))
     }
 
     /// Draws the plan of a seed.
-    fn plan(&self, named: &Named, seed: u64) -> Plan {
+    fn plan(&self, named: &Named, _extras: &ScenarioExtras, seed: u64) -> Plan {
         Plan::draw(&named.name, &named.scenario, seed)
     }
 
@@ -100,17 +100,16 @@ pub trait AnySystem: Sync {
 
 impl dyn AnySystem + '_ {
     /// Reads a scenario.
-    pub fn read(&self, source: &Source, is_bundled: bool) -> Result<Named, ScenarioError> {
-        let (text, own) = self.split(source, is_bundled)?;
-        let mut scenario = Scenario::parse(&source.file, &text)?;
+    pub fn read(&self, source: &Source, is_bundled: bool) -> Result<(Named, ScenarioExtras), ScenarioError> {
+        let (text, extras) = self.split(source, is_bundled)?;
+        let scenario = Scenario::parse(&source.file, &text)?;
         let locate = |invalid| ScenarioError::locate(&source.file, &text, &invalid);
         let script = Path::new().field("clients").item(0).field("load").item(0);
         self.admit(scenario.script().unwrap_or_default(), &script).map_err(locate)?;
         if self.support().has_listed_kinds {
             crate::scenario::fault::check_kinds(scenario.faults.iter().map(|fault| &fault.what)).map_err(locate)?;
         }
-        scenario.disk.choices.own = own;
-        Ok(Named { name: source.name.clone(), scenario })
+        Ok((Named { name: source.name.clone(), scenario }, extras))
     }
 }
 

@@ -30,19 +30,6 @@ const NO_RANGE: &str = "a single value: only where a range may stand, there may 
 pub struct Choices {
     text: String,
     sets: Vec<Set>,
-    /// It is stored here because no other struct of a scenario can gain a field.
-    #[doc(hidden)]
-    pub own: Own,
-}
-
-/// The fields of a scenario that only a user's system knows.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[doc(hidden)]
-pub struct Own {
-    /// The weights of its operations, by name. Empty if the scenario gives none.
-    pub weights: BTreeMap<String, u64>,
-    /// Its marks in `sometimes`.
-    pub marks: Vec<String>,
 }
 
 /// One set, with its byte offsets.
@@ -107,7 +94,7 @@ impl Choices {
             let close = tokens[end..].iter().find(|token| token.kind == Kind::Punct(')')).map_or(text.len(), |token| token.end);
             sets.push(Set { name: format!("{name} {equal}"), start: tokens[at].start, end: close, options });
         }
-        Ok(Self { text: text.to_owned(), sets, own: Own::default() })
+        Ok(Self { text: text.to_owned(), sets })
     }
 
     /// The text with each set replaced by one of its values.

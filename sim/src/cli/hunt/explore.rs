@@ -17,9 +17,10 @@ use crate::campaign::pairs::Pairs;
 use crate::campaign::single::{How, Ran};
 use crate::campaign::sweep::{Job, Listener, Sums, Sweep, process_cpu_ns};
 use crate::campaign::verdict::Verdict;
-use crate::cli::campaign::{Scenarios, cores};
+use crate::cli::campaign::cores;
 use crate::cli::failures::{self, Failures, Recorded};
 use crate::cli::interrupt::{self, Ended};
+use crate::cli::loaded::Scenarios;
 use crate::cli::output::{self, PanicJson, Stopped};
 use crate::cli::program::program;
 use crate::cli::progress::Progress;
@@ -136,7 +137,7 @@ impl Explorer {
             }
             let scenarios = &self.scenarios.named;
             let sweep = Sweep { scenarios, jobs: &jobs, workers: self.workers, how: How::default(), stop: &self.stop };
-            let ended = sweep.run_in_arenas(&|job| self.arena_of(*job), &Sums::new(scenarios), program().system, self);
+            let ended = sweep.run_in_arenas(&|job| self.arena_of(*job), &Sums::new(scenarios), self.scenarios.tested(), self);
             ended.map_err(|(name, error)| format!("{name}: {error}"))?;
             self.save();
         }

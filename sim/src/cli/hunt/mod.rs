@@ -15,7 +15,7 @@ use squall_raft::hash_encoding::Sink as _;
 pub(super) use self::arguments::Hunt;
 use self::explore::Explorer;
 use self::state::{HuntState, StateFile};
-use super::campaign::Scenarios;
+use super::loaded::Scenarios;
 use super::{Refused, run};
 use crate::arena::ArenaKind;
 use crate::arena::kind::Arenas;
@@ -54,16 +54,14 @@ pub(super) fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
 
 /// Loads the scenarios, for running them and for deciding about them.
 fn load(arguments: &Hunt) -> Result<(Scenarios, Vec<Explored>), Refused> {
-    let (mut scenarios, mut explored) = (Scenarios { named: Vec::new(), arguments: Vec::new() }, Vec::new());
-    for (named, source) in run::load(&arguments.scenarios)? {
+    let (scenarios, mut explored) = (run::load(&arguments.scenarios)?, Vec::new());
+    for (named, source) in scenarios.named.iter().zip(&scenarios.sources) {
         let mut fold = Fold::new();
         fold.bytes(source.text.as_bytes());
         // Only the world can reach every mark.
         let has_world = arguments.arena.is_none_or(|arena| arena == ArenaKind::World);
         let sought = if has_world { named.scenario.sometimes.clone() } else { Vec::new() };
         explored.push(Explored { sought, ..Explored::new(named.name.clone(), hex(fold.value()), named.scenario.swarm) });
-        scenarios.arguments.push(run::argument(&source));
-        scenarios.named.push(named);
     }
     Ok((scenarios, explored))
 }

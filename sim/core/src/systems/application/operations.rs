@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use super::draw::Draw;
 use super::typed::Code;
 use crate::entropy::{Entropy, Owner};
+use crate::extras::ScenarioExtras;
 use crate::plan::{Client, Op, Operation, Plan, Value};
-use crate::scenario::choices::Own;
 use crate::scenario::error::{suggest, without_bom};
 use crate::scenario::text::{Kind, Text, blanked};
 use crate::scenario::{Expect, Invalid, Mark, Path, ScenarioError, Source};
@@ -80,7 +80,7 @@ pub(crate) fn split(
     is_bundled: bool,
     operations: Option<&Operations>,
     marks: &[&str],
-) -> Result<(String, Own), ScenarioError> {
+) -> Result<(String, ScenarioExtras), ScenarioError> {
     let whole = without_bom(&source.text);
     let text = Text::new(whole);
     if is_bundled {
@@ -90,9 +90,9 @@ pub(crate) fn split(
         let fields = Vec::from_iter(tuned.iter().filter_map(|name| text.field(name)).map(|field| text.with_comma(field)));
         // A protocol meets none of the damage that the atlas is about.
         let rest = blanked(whole, &fields);
-        return Ok((if keeps_end { rest } else { rest.replace("outside_atlas: true,", "") }, Own::default()));
+        return Ok((if keeps_end { rest } else { rest.replace("outside_atlas: true,", "") }, ScenarioExtras::default()));
     }
-    let (tokens, mut own, mut taken) = (text.tokens(), Own::default(), Vec::new());
+    let (tokens, mut extras, mut taken) = (text.tokens(), ScenarioExtras::default(), Vec::new());
     let refuse = |at: usize, expected: String| {
         let token = tokens.get(at).or(tokens.last()).copied().expect("the field was found");
         ScenarioError::at(&source.file, &text, token.start, format!("`{}`", text.show(token)), expected)
@@ -114,11 +114,11 @@ pub(crate) fn split(
             let weight = weight.filter(|weight| *weight <= WEIGHT_MAX).ok_or_else(|| {
                 refuse((item.start + 2).min(item.end - 1), format!("a weight from 0 to {WEIGHT_MAX}, as in `{name}: 3`"))
             })?;
-            if own.weights.insert(name.to_owned(), weight).is_some() {
+            if extras.weights.insert(name.to_owned(), weight).is_some() {
                 return Err(refuse(item.start, "each operation once".to_owned()));
             }
         }
-        if own.weights.values().all(|weight| *weight == 0) {
+        if extras.weights.values().all(|weight| *weight == 0) {
             return Err(refuse(open, example));
         }
         taken.push(text.with_comma(field));
@@ -129,14 +129,14 @@ pub(crate) fn split(
             let name = ron::from_str::<String>(said).unwrap_or_default();
             let hint = suggest(&name, marks.iter().copied());
             if marks.contains(&&*name) {
-                own.marks.push(name);
+                extras.marks.push(name);
                 taken.push(text.with_comma(item));
             } else if tokens[item.start].kind == Kind::Text && !marks.is_empty() && ron::from_str::<Mark>(said).is_err() {
                 return Err(refuse(item.start, format!("a mark of the engine, or one of {}{hint}", marks.join(", "))));
             }
         }
     }
-    Ok((blanked(whole, &taken), own))
+    Ok((blanked(whole, &taken), extras))
 }
 
 /// The text of a planned command.

@@ -20,12 +20,12 @@ use crate::campaign::single::{How, Ran};
 use crate::campaign::system::AnySystem;
 use crate::campaign::system::Named;
 use crate::disk::Volume;
+use crate::extras::ScenarioExtras;
 use crate::plan::{Client, Operation, Plan};
 use crate::run::clients::log_order::{LogJudge, Placed, Wrong};
 use crate::run::record::course::Steering;
 use crate::run::settings::SettingsError;
 use crate::run::subject::{Ask, Subject};
-use crate::scenario::choices::Own;
 use crate::scenario::{Invalid, Path, ScenarioError, Source};
 use crate::systems::guard::Guard;
 
@@ -48,17 +48,17 @@ impl OwnSystem {
 }
 
 impl AnySystem for OwnSystem {
-    fn split(&self, source: &Source, is_bundled: bool) -> Result<(String, Own), ScenarioError> {
+    fn split(&self, source: &Source, is_bundled: bool) -> Result<(String, ScenarioExtras), ScenarioError> {
         operations::split(source, is_bundled, Some(&self.operations), &self.code.marks())
     }
 
-    fn plan(&self, named: &Named, seed: u64) -> Plan {
+    fn plan(&self, named: &Named, extras: &ScenarioExtras, seed: u64) -> Plan {
         let mut plan = Plan::draw(&named.name, &named.scenario, seed);
         // That client does not tell the session of a command, so a command without an answer could not be found in the log.
         plan.engine.cluster_clients = false;
         plan.engine.database = self.code.has_files();
         if named.scenario.script().is_none() {
-            self.operations.fill(&mut plan, &named.scenario.disk.choices.own.weights, &*self.code, &Guard::new(&self.name));
+            self.operations.fill(&mut plan, &extras.weights, &*self.code, &Guard::new(&self.name));
         }
         plan
     }

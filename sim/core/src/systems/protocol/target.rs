@@ -10,13 +10,13 @@ use crate::campaign::crashpoints::{Part, Walk};
 use crate::campaign::probes::{Followed, Follower};
 use crate::campaign::single::{How, Ran};
 use crate::campaign::system::{AnySystem, Support};
+use crate::extras::ScenarioExtras;
 use crate::plan::{Engine, Plan};
 use crate::protocol::Protocol;
 use crate::protocol::erased::Typed;
 use crate::protocol::system::OwnProtocol;
 use crate::run::record::course::Steering;
 use crate::run::settings::SettingsError;
-use crate::scenario::choices::Own;
 use crate::scenario::error::suggest;
 use crate::scenario::{ScenarioError, Source};
 
@@ -39,7 +39,7 @@ pub fn guarded(protocol: OwnProtocol) -> Result<Box<dyn AnySystem>, String> {
 struct Guarded(OwnProtocol);
 
 impl AnySystem for Guarded {
-    fn split(&self, source: &Source, is_bundled: bool) -> Result<(String, Own), ScenarioError> {
+    fn split(&self, source: &Source, is_bundled: bool) -> Result<(String, ScenarioExtras), ScenarioError> {
         crate::systems::application::operations::split(source, is_bundled, None, self.0.claims.marks)
     }
 

@@ -26,6 +26,7 @@ use super::operator::members::is_witness;
 use super::settings;
 use super::subject::Subject;
 use crate::disk::{Disk, Stamp};
+use crate::extras::PlanExtras;
 use crate::run::context::Context;
 use crate::scenario::Mark;
 
@@ -112,7 +113,7 @@ impl<S: Subject> EngineHooks<S> {
 
     /// Counts a drill, and returns the time on the node's clock. `None` if the node is down, or the run has no drills.
     fn begin_drill(&mut self, cx: &mut Context<'_, S>, node: NodeId) -> Option<LocalTime> {
-        let is_wanted = self.subject.has_drills() && !cx.plan.never.contains(&Mark::Drilled);
+        let is_wanted = self.subject.has_drills() && PlanExtras::of(cx.plan).drills;
         cx.local_now(node).filter(|_| is_wanted).inspect(|_| cx.judge.sight.marks.hit(Mark::Drilled))
     }
 
