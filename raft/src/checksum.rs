@@ -1,16 +1,18 @@
 //! CRC-32C, the checksum of files and frames. The library uses the instructions that the processor offers.
+//!
+//! Its code for all processors is marked for inlining. So these functions are not inlined, or each caller would get a copy.
 
 use crc_fast::{CrcAlgorithm, Digest};
 
 /// The checksum of some bytes.
-#[inline]
+#[inline(never)]
 pub(crate) fn crc32c(bytes: &[u8]) -> u32 {
     crc_fast::crc32_iscsi(bytes)
 }
 
 /// Continues a checksum: `before` covers the preceding bytes, and the result covers both parts.
 #[expect(clippy::cast_possible_truncation, reason = "all widths have one type there; this one has 32 bits")]
-#[inline]
+#[inline(never)]
 pub(crate) fn crc32c_append(before: u32, bytes: &[u8]) -> u32 {
     if before == 0 {
         return crc32c(bytes); // The common case: no preceding bytes.

@@ -1,6 +1,6 @@
 //! A Raft engine: a replicated state machine with its log, snapshots and network.
 //!
-#![cfg_attr(all(feature = "server", unix), doc = include_str!("../README.md"))]
+#![cfg_attr(all(feature = "driver", unix), doc = include_str!("../README.md"))]
 //!
 //! # The engine below
 //!
@@ -64,10 +64,10 @@ pub mod node;
 
 pub mod compat;
 
-#[cfg(all(feature = "server", unix))]
+#[cfg(all(feature = "driver", unix))]
 pub mod server;
 
-#[cfg(all(feature = "server", not(unix)))]
+#[cfg(all(feature = "driver", not(unix)))]
 compile_error!(
     "the feature `server` of squall-raft needs Unix, because its log relies on how Unix syncs, renames and locks files; \
      on Windows, build in WSL or a container, or use the engine without this feature"
@@ -81,9 +81,9 @@ pub use applier::{Applying, StateMachine};
 pub use config::Config;
 pub use membership::Configuration;
 pub use node::{Node, NodeConfig};
-#[cfg(all(feature = "server", unix))]
+#[cfg(all(feature = "driver", unix))]
 pub use server::{Server, ServerConfig, cluster::ClusterClient, files::Folder, native::Native, tap::Tracing};
-#[cfg(all(feature = "server", unix))]
+#[cfg(all(feature = "driver", unix))]
 #[doc(inline)]
 pub use server::{
     cluster::{Failure, Snapshot, Who},

@@ -11,6 +11,9 @@ pub mod commit_log;
 pub mod objects;
 
 #[cfg(any(feature = "commit-log", feature = "objects"))]
+mod compiled;
+
+#[cfg(any(feature = "commit-log", feature = "objects"))]
 mod link;
 
 #[cfg(any(feature = "commit-log", feature = "objects"))]

@@ -6,6 +6,8 @@
 //! Not here: the commit rule ([`crate::core`]). Read next: [`session`], [`kv`].
 
 pub mod command;
+#[doc(hidden)]
+pub mod erased;
 pub mod kv;
 mod log_time;
 #[cfg(feature = "mutants")]

@@ -34,7 +34,7 @@ impl Writer {
         self
     }
 
-    #[cfg(feature = "server")]
+    #[cfg(feature = "driver")]
     pub fn text(&mut self, text: &str) {
         self.number(text.len() as u64).0.extend(text.as_bytes());
     }
@@ -65,7 +65,7 @@ impl Reader {
         Self(bytes)
     }
 
-    #[cfg(feature = "server")]
+    #[cfg(feature = "driver")]
     pub const fn is_at_end(&self) -> bool {
         self.0.is_empty()
     }
@@ -99,7 +99,7 @@ impl Reader {
         decode_configuration(&self.0.split_to(len), 0).ok()
     }
 
-    #[cfg(feature = "server")]
+    #[cfg(feature = "driver")]
     pub fn text(&mut self) -> Option<String> {
         let len = usize::try_from(self.number()?).ok().filter(|len| *len <= self.0.len())?;
         String::from_utf8(self.0.split_to(len).into()).ok()

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use thiserror::Error;
 
 pub(crate) use self::change::ADDRESS_BYTES_MAX;
-#[cfg(all(feature = "server", unix))]
+#[cfg(all(feature = "driver", unix))]
 pub(crate) use self::change::is_address;
 pub use self::change::{Change, ChangeError};
 use crate::types::{Incarnation, NodeId};

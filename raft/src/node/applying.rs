@@ -181,7 +181,7 @@ impl Applied {
 }
 
 impl<S: StateMachine> Job<S> {
-    #[cfg(feature = "server")]
+    #[cfg(feature = "driver")]
     pub(crate) const fn applier(&self) -> &Applier<S> {
         &self.applier
     }
@@ -229,21 +229,15 @@ impl<S: StateMachine> Node<S> {
     }
 
     /// Takes the state machine out of the node for a read, as a job without commands. `None` if it is not there.
-    #[cfg(feature = "server")]
+    #[cfg(feature = "driver")]
     pub(crate) fn take_for_reading(&mut self) -> Option<Job<S>> {
         let NodePhase::Running(running) = &mut self.phase else { return None };
         let applier = running.seat.take()?;
         Some(Job { number: running.seat.job, applier, saves: None, saved: None, entries: Vec::new(), done: Vec::new() })
     }
 
-    /// The state machine of the settings, which has applied nothing.
-    #[cfg(feature = "server")]
-    pub(crate) const fn first_machine(&self) -> &S {
-        &self.config.machine
-    }
-
     /// The reason why the state machine cannot go on. The one of the settings speaks for those that are being restored.
-    #[cfg(feature = "server")]
+    #[cfg(feature = "driver")]
     #[inline]
     pub(crate) fn machine_failure(&self) -> Option<&str> {
         self.config.machine.failure().or_else(|| self.applier()?.machine().failure())

@@ -16,8 +16,8 @@ use crate::applier::StateMachine;
 use crate::node::{Job, Node};
 use crate::types::LogIndex;
 
-/// A result, or the payload of a panic.
-pub(super) type Caught<R> = Result<R, Box<dyn Any + Send>>;
+/// The end of a read: the last entry that its state includes, and its result or the payload of its panic.
+pub(super) type Lent<R> = oneshot::Receiver<(LogIndex, Result<R, Box<dyn Any + Send>>)>;
 
 /// The time after which a job ends, even if more commands wait. Their clients need not wait for the rest.
 const JOB_NS: u64 = 5_000_000;
@@ -66,22 +66,18 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.carry_out(self.env.now(), &mut state);
     }
 
-    /// Runs a read on the thread of the state machine, so that consensus goes on meanwhile. The caller has the turn. Returns the last
-    /// entry that the state includes, too. Gives the read back if the state machine is not there.
+    /// Runs a read on the thread of the state machine, so that consensus goes on meanwhile. The caller has the turn.
+    /// Gives the query back if the state machine is not there.
     ///
     /// A read changes nothing, so its panic is the caller's and does not halt the node.
-    pub(super) fn read_beside<R, F>(&self, read: F) -> Result<oneshot::Receiver<(LogIndex, Caught<R>)>, F>
-    where
-        R: Send + 'static,
-        F: FnOnce(&S) -> R + Send + 'static,
-    {
+    pub(super) fn read_beside<Q: Send + 'static, R: Send + 'static>(&self, query: Q, read: fn(&S, Q) -> R) -> Result<Lent<R>, Q> {
         let state = &mut *self.state();
         let has_state = state.halted.is_none() && state.node.applier().is_some_and(|applier| applier.witness().is_none());
-        let Some(this) = self.this.upgrade().filter(|_| has_state) else { return Err(read) };
-        let Some(job) = state.node.take_for_reading() else { return Err(read) };
+        let Some(this) = self.this.upgrade().filter(|_| has_state) else { return Err(query) };
+        let Some(job) = state.node.take_for_reading() else { return Err(query) };
         let (done, result) = oneshot::channel();
         self.env.work(0..0, move || {
-            let result = (job.applier().applied(), catch_unwind(AssertUnwindSafe(|| read(job.applier().machine()))));
+            let result = (job.applier().applied(), catch_unwind(AssertUnwindSafe(|| read(job.applier().machine(), query))));
             let _told = this.tell_of_panic();
             let mut state = this.give_back(Ok(Some(job)));
             this.carry_out(this.env.now(), &mut state);

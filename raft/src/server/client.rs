@@ -135,6 +135,7 @@ impl<E: Env> Client<E> {
     }
 
     /// Like [`Self::new`], for one of several connections to a cluster.
+    #[inline(never)]
     pub(super) fn bound(env: E, mut options: Options, bond: Arc<Bond>) -> Self {
         options.requests_max = options.requests_max.clamp(1, Semaphore::MAX_PERMITS);
         let (requests, questions) = mpsc::channel(options.requests_max);

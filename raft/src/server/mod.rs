@@ -106,6 +106,8 @@ mod responder;
 
 pub mod handle;
 
+mod compiled;
+
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
@@ -233,6 +235,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
     }
 
     /// Boots the node with settings that were checked.
+    #[inline(never)]
     fn boot(env: E, config: ServerConfig<S>, listener: E::Listener, profile: Profile, tap: Box<dyn Tap<S>>) -> Self {
         let ServerConfig { mut node, boot: number, peers, limits, .. } = config;
         limits.fit_pipelines(&mut node.raft.limits);

@@ -12,6 +12,7 @@ use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::runtime::Handle;
 use tokio::task::AbortHandle;
 
+use super::compiled::Boxed;
 use super::descriptors::{self, Kept};
 use super::dialling;
 use super::disk_thread::DiskThread;
@@ -132,6 +133,11 @@ impl Native {
         if self.disk.is_some() { first.clone() } else { Handle::try_current().unwrap_or_else(|_| first.clone()) }
     }
 
+    /// Takes a box, because tokio generates much code for each type of future.
+    fn spawn_boxed(&self, future: Boxed<'static, ()>) -> AbortHandle {
+        self.runtime().spawn(future).abort_handle()
+    }
+
     async fn look_up(&self, name: &str) -> io::Result<Vec<SocketAddr>> {
         match name.parse() {
             Ok(address) => Ok(vec![address]),
@@ -160,15 +166,15 @@ impl Env for Native {
     }
 
     fn spawn(&self, future: impl Future<Output = ()> + Send + 'static) -> AbortHandle {
-        self.runtime().spawn(future).abort_handle()
+        self.spawn_boxed(Box::pin(future))
     }
 
     fn work(&self, _commands: Range<u64>, work: impl FnOnce() + Send + 'static) {
-        self.worker.begin(|| self.runtime(), work);
+        self.worker.begin(&|| self.runtime(), Box::new(work));
     }
 
     fn work_apart(&self, work: impl FnOnce() + Send + 'static) {
-        WorkThread::default().begin(|| self.runtime(), work);
+        WorkThread::default().begin(&|| self.runtime(), Box::new(work));
     }
 
     async fn listen(&self, address: &str) -> io::Result<TcpListener> {

@@ -15,6 +15,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use super::bond::{self, Bond};
 use super::client::{Client, Options};
 use super::codec::{self, Incoming, Receiver};
+use super::compiled::Boxed;
 use super::dialling::{self, Handshake, Trouble, all};
 use super::env::Env;
 use super::network::Denial;
@@ -229,10 +230,13 @@ pub(super) async fn member_at<E: Env>(env: &E, address: &str, expected: Option<C
 }
 
 /// The status at every address of every name. A name with one address stands for that address.
-pub(super) async fn statuses<E: Env>(env: &E, names: &[String]) -> Vec<(String, Result<Status, String>)> {
-    let seen = survey(env, names, &Question::for_status()).await;
-    let has_several = |one: &Sighting| seen.iter().any(|other| other.name == one.name && other.address != one.address);
-    seen.iter().map(|one| (if has_several(one) { &one.address } else { &one.name }.clone(), one.status().cloned())).collect()
+#[inline(never)]
+pub(super) fn statuses<'a, E: Env>(env: &'a E, names: &'a [String]) -> Boxed<'a, Vec<(String, Result<Status, String>)>> {
+    Box::pin(async move {
+        let seen = survey(env, names, &Question::for_status()).await;
+        let has_several = |one: &Sighting| seen.iter().any(|other| other.name == one.name && other.address != one.address);
+        seen.iter().map(|one| (if has_several(one) { &one.address } else { &one.name }.clone(), one.status().cloned())).collect()
+    })
 }
 
 /// The statuses among these sightings, each with the name that was asked.

@@ -85,7 +85,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     pub(super) async fn answer_one(&self, _turn: &SemaphorePermit<'_>, to: RequestId, query: &Bytes) -> Reply {
         if self.profile.has_slow_queries {
             let query = query.clone();
-            if let Ok(read) = self.read_beside(move |machine| machine.query(&query)) {
+            if let Ok(read) = self.read_beside(query, |machine, query| machine.query(&query)) {
                 let reply = match read.await {
                     _ if self.halted().is_some() => Reply::Refused(Refused::NotReady),
                     Ok((applied, Ok(output))) => Reply::Answered { applied, output },

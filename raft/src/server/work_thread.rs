@@ -9,6 +9,7 @@ use std::thread;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
+use super::compiled::Boxed;
 use super::tasks::lock;
 
 type Work = Box<dyn FnOnce() + Send>;
@@ -21,12 +22,12 @@ impl WorkThread {
     /// Waits for a piece of work, which continues if this future is dropped. `None` if it has panicked.
     pub(super) async fn run<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         let (done, result) = oneshot::channel();
-        self.begin(Handle::current, move || drop(done.send(work())));
+        self.begin(&Handle::current, Box::new(move || drop(done.send(work()))));
         result.await.ok()
     }
 
     /// Lets the thread do a piece of work behind all earlier ones. `runtime` returns that of the server.
-    pub(super) fn begin(&self, runtime: impl Fn() -> Handle, work: impl FnOnce() + Send + 'static) {
+    pub(super) fn begin(&self, runtime: &dyn Fn() -> Handle, work: Work) {
         let queue = &mut *lock(&self.0);
         let queue = queue.get_or_insert_with(|| {
             let (queue, waiting) = mpsc::channel::<Work>();
@@ -41,9 +42,9 @@ impl WorkThread {
             }
             queue
         });
-        if let Err(mpsc::SendError(work)) = queue.send(Box::new(work)) {
+        if let Err(mpsc::SendError(work)) = queue.send(work) {
             // There is no thread, so the runtime must do.
-            runtime().spawn(async move { work() });
+            runtime().spawn::<Boxed<'static, ()>>(Box::pin(async move { work() }));
         }
     }
 }

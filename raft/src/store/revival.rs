@@ -240,7 +240,7 @@ impl Survivor {
 }
 
 /// Writes the log of a new cluster with one member, which has only a snapshot. `old` serves the reads of that snapshot in their order.
-#[cfg(feature = "server")]
+#[cfg(feature = "driver")]
 pub(crate) fn begin_with_snapshot(
     header: &SnapshotHeader,
     identity: Identity,

@@ -12,6 +12,12 @@ pub use self::distributed::{
 pub use self::local::{Damage, DamageKind, Log, LogError, LogOptions, Reader, Record};
 pub use self::replicator::{Replicator, ReplicatorBuilder, ReplicatorError, Source};
 
+/// The checksum of some bytes. Each direct caller of the library would get a copy of its code for all processors.
+#[inline(never)]
+fn crc32c(bytes: &[u8]) -> u32 {
+    crc_fast::crc32_iscsi(bytes)
+}
+
 /// Appends a value in CBOR to some bytes.
 fn encode(value: &impl serde::Serialize, mut bytes: Vec<u8>) -> Vec<u8> {
     ciborium::into_writer(value, &mut bytes).expect("the types of this module can be encoded");

@@ -75,6 +75,7 @@ impl<E: Env> Pump<E> {
     }
 
     /// Asks for the next page that has events, or that ends a revision which the reader has begun.
+    #[inline(never)]
     pub fn ask(self: &Arc<Self>, want: Want, needs: LogIndex) -> oneshot::Receiver<Delivered> {
         let (sender, receiver) = oneshot::channel();
         let was_pumped = {

@@ -74,7 +74,7 @@ impl<S: StateMachine> Node<S> {
     }
 
     /// The present members, or the first ones while the node starts.
-    #[cfg(feature = "server")]
+    #[cfg(feature = "driver")]
     pub(crate) fn members(&self) -> &crate::membership::Configuration {
         self.core().map_or(&self.config.raft.membership, core::Core::membership)
     }

@@ -15,6 +15,7 @@ use crate::core::handover::HandoverError;
 use crate::membership::{Change, ChangeError, Configuration};
 use crate::node::request::{Refused, Reply, Request};
 use crate::server::backoff::Backoff;
+use crate::server::compiled::Boxed;
 use crate::server::env::Env;
 use crate::server::probe::{Found, Invitation, probe};
 use crate::server::status::NO_SESSION;
@@ -27,6 +28,12 @@ const PAUSE_NS: (u64, u64) = (10_000_000, 300_000_000);
 
 /// Time limit for the status of one member.
 const STATUS_NS: u64 = 2_000_000_000;
+
+/// The id and the address of each member, and its status.
+type Statuses = Vec<(NodeId, String, Result<Status, Failure>)>;
+
+/// A member that leads, and its status if it tells one.
+type Confirmed<E> = (Arc<Member<E>>, Option<Status>);
 
 /// A member, named by its id or its address. A text of digits is an id.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -127,12 +134,19 @@ impl<E: Env> ClusterClient<E> {
 
     /// The status of each member that this client knows, or the reason why it has none. It needs no leader.
     pub async fn statuses(&self) -> Vec<(NodeId, String, Result<Status, Failure>)> {
-        let mut all = Vec::new();
-        for member in self.shared.present() {
-            all.push((member.options.node, member.options.address.clone(), self.status_of(&member).await));
-        }
-        all.sort_by_key(|(node, ..)| *node);
-        all
+        self.ask_for_statuses().await
+    }
+
+    #[inline(never)]
+    fn ask_for_statuses(&self) -> Boxed<'_, Statuses> {
+        Box::pin(async move {
+            let mut all = Vec::new();
+            for member in self.shared.present() {
+                all.push((member.options.node, member.options.address.clone(), self.status_of(&member).await));
+            }
+            all.sort_by_key(|(node, ..)| *node);
+            all
+        })
     }
 
     /// Makes the node at an address a voter, and returns its id when it has caught up. The node is a learner, or
@@ -183,42 +197,48 @@ impl<E: Env> ClusterClient<E> {
     ///
     /// # Errors
     /// [`Failure::Change`] if the members stay as they are. After [`Failure::Unknown`] the change may be done in part, or go on.
-    pub async fn change(&self, mut change: Change) -> Result<(), Failure> {
-        let until = self.deadline();
-        let before = self.configuration(until).await?;
-        change.apply_to(&before).map_err(Failure::Change)?;
-        if !change.renewed.is_empty() {
-            // A repetition would begin one more incarnation.
-            change.only_if.get_or_insert(before);
-        }
-        let (mut errand, mut pauses) = (Errand::default(), self.pauses());
-        loop {
-            let request = || Request::Change(change.clone());
-            let why = match self.shared.ask_on(&mut errand, until, request, &mut Attempts::new()).await? {
-                Verdict::Done(Reply::Changed { .. }) => return Ok(()),
-                Verdict::Done(Reply::NotChanged(why)) => why,
-                _ => return Err(Failure::Unknown(self.shared.standing())),
-            };
-            if why == ChangeError::Replaced {
-                errand.doubt();
+    pub async fn change(&self, change: Change) -> Result<(), Failure> {
+        self.change_until(change, self.deadline()).await
+    }
+
+    #[inline(never)]
+    fn change_until(&self, mut change: Change, until: LocalTime) -> Boxed<'_, Result<(), Failure>> {
+        Box::pin(async move {
+            let before = self.configuration(until).await?;
+            change.apply_to(&before).map_err(Failure::Change)?;
+            if !change.renewed.is_empty() {
+                // A repetition would begin one more incarnation.
+                change.only_if.get_or_insert(before);
             }
-            if matches!(why, ChangeError::UnderWay | ChangeError::Replaced) && self.pause(&mut pauses, until).await {
-                continue;
-            }
-            if !errand.is_uncertain() {
-                return Err(Failure::Change(why));
-            }
-            // An earlier attempt may have done it, and its last step may not be committed yet.
-            while self.pause(&mut pauses, until).await {
-                match self.configuration(until).await {
-                    Ok(members) if members.is_joint() => {}
-                    Ok(members) if is_done(&change, &members) => return Ok(()),
-                    _ => break,
+            let (mut errand, mut pauses) = (Errand::default(), self.pauses());
+            loop {
+                let request = || Request::Change(change.clone());
+                let why = match self.shared.ask_on(&mut errand, until, &request, &mut Attempts::new()).await? {
+                    Verdict::Done(Reply::Changed { .. }) => return Ok(()),
+                    Verdict::Done(Reply::NotChanged(why)) => why,
+                    _ => return Err(Failure::Unknown(self.shared.standing())),
+                };
+                if why == ChangeError::Replaced {
+                    errand.doubt();
                 }
+                if matches!(why, ChangeError::UnderWay | ChangeError::Replaced) && self.pause(&mut pauses, until).await {
+                    continue;
+                }
+                if !errand.is_uncertain() {
+                    return Err(Failure::Change(why));
+                }
+                // An earlier attempt may have done it, and its last step may not be committed yet.
+                while self.pause(&mut pauses, until).await {
+                    match self.configuration(until).await {
+                        Ok(members) if members.is_joint() => {}
+                        Ok(members) if is_done(&change, &members) => return Ok(()),
+                        _ => break,
+                    }
+                }
+                let leader = self.leader().unwrap_or_default();
+                return Err(Failure::Unknown(Standing([(leader, format!("answers a repetition of the change: {why}"))].into())));
             }
-            let leader = self.leader().unwrap_or_default();
-            return Err(Failure::Unknown(Standing([(leader, format!("answers a repetition of the change: {why}"))].into())));
-        }
+        })
     }
 
     /// Lets the first member that is ready take the leadership over, and returns its id.
@@ -258,43 +278,50 @@ impl<E: Env> ClusterClient<E> {
     }
 
     /// The next bytes of a member's snapshot; none behind its end.
-    pub(in crate::server) async fn read_snapshot(&self, node: NodeId, last: LogId, offset: u64) -> Result<Bytes, Failure> {
-        let (member, until, mut pauses) = (self.member(&node.into())?, self.deadline(), self.pauses());
-        loop {
-            match self.order(&member, Request::ReadSnapshot { last, offset }, until).await {
-                Ok(Reply::SnapshotBytes(bytes)) => return Ok(bytes),
-                Err(Failure::Refused(Refused::NoSnapshot)) => return Err(Failure::Refused(Refused::NoSnapshot)),
-                _ if self.pause(&mut pauses, until).await => {}
-                Ok(_) | Err(Failure::Unknown(_)) => return Err(Failure::OutOfTime(self.shared.standing())),
-                Err(failure) => return Err(failure),
+    #[inline(never)]
+    pub(in crate::server) fn read_snapshot(&self, node: NodeId, last: LogId, offset: u64) -> Boxed<'_, Result<Bytes, Failure>> {
+        Box::pin(async move {
+            let (member, until, mut pauses) = (self.member(&node.into())?, self.deadline(), self.pauses());
+            loop {
+                match self.order(&member, Request::ReadSnapshot { last, offset }, until).await {
+                    Ok(Reply::SnapshotBytes(bytes)) => return Ok(bytes),
+                    Err(Failure::Refused(Refused::NoSnapshot)) => return Err(Failure::Refused(Refused::NoSnapshot)),
+                    _ if self.pause(&mut pauses, until).await => {}
+                    Ok(_) | Err(Failure::Unknown(_)) => return Err(Failure::OutOfTime(self.shared.standing())),
+                    Err(failure) => return Err(failure),
+                }
             }
-        }
+        })
     }
 
-    async fn pass_leadership(&self, to: Option<NodeId>) -> Result<NodeId, Failure> {
-        let (until, mut pauses) = (self.deadline(), self.pauses());
-        loop {
-            let (leader, _) = self.confirmed_leader(until).await?;
-            if let Some(to) = to.filter(|to| *to == leader.options.node) {
-                return Ok(to);
-            }
-            // The leader gives up first, so that its reason arrives.
-            let within_ns = until.0.saturating_sub(self.shared.env.now().0) / 2;
-            match self.order(&leader, Request::HandOver { to, within_ns }, until).await {
-                Ok(Reply::HandedOver { .. }) => {
-                    let (next, _) = self.confirmed_leader(until).await.map_err(|_| Failure::Unknown(self.shared.standing()))?;
-                    // Another member may have won the election.
-                    if to.is_none() && next.options.node != leader.options.node {
-                        return Ok(next.options.node);
-                    }
+    #[inline(never)]
+    fn pass_leadership(&self, to: Option<NodeId>) -> Boxed<'_, Result<NodeId, Failure>> {
+        Box::pin(async move {
+            let (until, mut pauses) = (self.deadline(), self.pauses());
+            loop {
+                let (leader, _) = self.confirmed_leader(until).await?;
+                if let Some(to) = to.filter(|to| *to == leader.options.node) {
+                    return Ok(to);
                 }
-                Ok(Reply::NotHandedOver(HandoverError::UnderWay)) | Err(Failure::Refused(Refused::NotLeader { .. }))
-                    if self.pause(&mut pauses, until).await => {}
-                Ok(Reply::NotHandedOver(why)) => return Err(Failure::Handover(why)),
-                Ok(_) => return Err(Failure::Unknown(self.shared.standing())),
-                Err(failure) => return Err(failure),
+                // The leader gives up first, so that its reason arrives.
+                let within_ns = until.0.saturating_sub(self.shared.env.now().0) / 2;
+                match self.order(&leader, Request::HandOver { to, within_ns }, until).await {
+                    Ok(Reply::HandedOver { .. }) => {
+                        let (next, _) =
+                            self.confirmed_leader(until).await.map_err(|_| Failure::Unknown(self.shared.standing()))?;
+                        // Another member may have won the election.
+                        if to.is_none() && next.options.node != leader.options.node {
+                            return Ok(next.options.node);
+                        }
+                    }
+                    Ok(Reply::NotHandedOver(HandoverError::UnderWay)) | Err(Failure::Refused(Refused::NotLeader { .. }))
+                        if self.pause(&mut pauses, until).await => {}
+                    Ok(Reply::NotHandedOver(why)) => return Err(Failure::Handover(why)),
+                    Ok(_) => return Err(Failure::Unknown(self.shared.standing())),
+                    Err(failure) => return Err(failure),
+                }
             }
-        }
+        })
     }
 
     /// A command without a session. A follower that forwards it must not take an earlier barrier for this one, so its number is drawn.
@@ -304,62 +331,74 @@ impl<E: Env> ClusterClient<E> {
     }
 
     /// Sends a barrier through the log, and returns a member that has applied it: the leader, or a follower that forwards commands.
-    async fn pass_barrier(&self, until: LocalTime) -> Result<Arc<Member<E>>, Failure> {
-        loop {
-            let mut errand = Errand::default();
-            match self.shared.ask_on(&mut errand, until, || self.new_barrier(), &mut Attempts::new()).await {
-                Ok(Verdict::Reopen) => return Ok(Arc::clone(&lock(&self.shared.members)[errand.asked])),
-                Ok(_) => {}
-                Err(Failure::Unknown(_)) if self.shared.env.now() < until => {}
-                Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
-                Err(failure) => return Err(failure),
+    #[inline(never)]
+    fn pass_barrier(&self, until: LocalTime) -> Boxed<'_, Result<Arc<Member<E>>, Failure>> {
+        Box::pin(async move {
+            loop {
+                let mut errand = Errand::default();
+                match self.shared.ask_on(&mut errand, until, &|| self.new_barrier(), &mut Attempts::new()).await {
+                    Ok(Verdict::Reopen) => return Ok(Arc::clone(&lock(&self.shared.members)[errand.asked])),
+                    Ok(_) => {}
+                    Err(Failure::Unknown(_)) if self.shared.env.now() < until => {}
+                    Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
+                    Err(failure) => return Err(failure),
+                }
             }
-        }
+        })
     }
 
     /// A member that has applied a barrier, and leads afterwards. Its status is missing if it tells none, as the first releases do.
-    async fn confirmed_leader(&self, until: LocalTime) -> Result<(Arc<Member<E>>, Option<Status>), Failure> {
-        let (mut pauses, mut member) = (self.pauses(), self.pass_barrier(until).await?);
-        loop {
-            let named = match self.status_of(&member).await {
-                Ok(status) if !status.is_leader() => status.leader,
-                status => return Ok((member, status.ok())),
-            };
-            // The route stays with a follower as long as that forwards, so the leader is asked directly.
-            if let Some(named) = named {
-                self.shared.find(named, &member, until).await;
-                if let Ok(leader) = self.member(&named.into())
-                    && self.order(&leader, self.new_barrier(), self.soon(until)).await == Ok(Reply::SessionExpired)
-                {
-                    member = leader;
-                    continue;
+    #[inline(never)]
+    fn confirmed_leader(&self, until: LocalTime) -> Boxed<'_, Result<Confirmed<E>, Failure>> {
+        Box::pin(async move {
+            let (mut pauses, mut member) = (self.pauses(), self.pass_barrier(until).await?);
+            loop {
+                let named = match self.status_of(&member).await {
+                    Ok(status) if !status.is_leader() => status.leader,
+                    status => return Ok((member, status.ok())),
+                };
+                // The route stays with a follower as long as that forwards, so the leader is asked directly.
+                if let Some(named) = named {
+                    self.shared.find(named, &member, until).await;
+                    if let Ok(leader) = self.member(&named.into())
+                        && self.order(&leader, self.new_barrier(), self.soon(until)).await == Ok(Reply::SessionExpired)
+                    {
+                        member = leader;
+                        continue;
+                    }
                 }
+                self.pause_or_give_up(&mut pauses, until).await?;
+                member = self.pass_barrier(until).await?;
             }
-            self.pause_or_give_up(&mut pauses, until).await?;
-            member = self.pass_barrier(until).await?;
-        }
+        })
     }
 
     /// The members, with every change that was committed before this call.
-    pub(in crate::server) async fn configuration(&self, until: LocalTime) -> Result<Configuration, Failure> {
-        let mut pauses = self.pauses();
-        loop {
-            match self.order(&*self.pass_barrier(until).await?, Request::Members, self.soon(until)).await {
-                Ok(Reply::Members { members, .. }) => return Ok(members),
-                _ => self.pause_or_give_up(&mut pauses, until).await?,
+    #[inline(never)]
+    pub(in crate::server) fn configuration(&self, until: LocalTime) -> Boxed<'_, Result<Configuration, Failure>> {
+        Box::pin(async move {
+            let mut pauses = self.pauses();
+            loop {
+                match self.order(&*self.pass_barrier(until).await?, Request::Members, self.soon(until)).await {
+                    Ok(Reply::Members { members, .. }) => return Ok(members),
+                    _ => self.pause_or_give_up(&mut pauses, until).await?,
+                }
             }
-        }
+        })
     }
 
-    pub(in crate::server) async fn status_of_leader(&self, until: LocalTime) -> Result<Status, Failure> {
-        let mut pauses = self.pauses();
-        loop {
-            if let (leader, Some(status)) = self.confirmed_leader(until).await? {
-                self.shared.follow(&status, Some(&leader.options.address));
-                return Ok(status);
+    #[inline(never)]
+    pub(in crate::server) fn status_of_leader(&self, until: LocalTime) -> Boxed<'_, Result<Status, Failure>> {
+        Box::pin(async move {
+            let mut pauses = self.pauses();
+            loop {
+                if let (leader, Some(status)) = self.confirmed_leader(until).await? {
+                    self.shared.follow(&status, Some(&leader.options.address));
+                    return Ok(status);
+                }
+                self.pause_or_give_up(&mut pauses, until).await?;
             }
-            self.pause_or_give_up(&mut pauses, until).await?;
-        }
+        })
     }
 
     /// The status of the latest member that takes itself for the leader. It needs no barrier, which a busy state machine holds up.
@@ -373,35 +412,42 @@ impl<E: Env> ClusterClient<E> {
         self.shared.env.now().plus_ns(STATUS_NS).min(until)
     }
 
-    async fn status_of(&self, member: &Member<E>) -> Result<Status, Failure> {
-        match self.order(member, Request::Status, self.soon(self.deadline())).await {
-            Ok(Reply::Status(status)) => Ok(*status),
-            Ok(_) | Err(Failure::Unknown(_)) => {
-                Err(Failure::Address(format!("{}: found no status in time, or an older release", member.options.address)))
+    #[inline(never)]
+    fn status_of<'a>(&'a self, member: &'a Member<E>) -> Boxed<'a, Result<Status, Failure>> {
+        Box::pin(async move {
+            match self.order(member, Request::Status, self.soon(self.deadline())).await {
+                Ok(Reply::Status(status)) => Ok(*status),
+                Ok(_) | Err(Failure::Unknown(_)) => {
+                    Err(Failure::Address(format!("{}: found no status in time, or an older release", member.options.address)))
+                }
+                Err(failure) => Err(failure),
             }
-            Err(failure) => Err(failure),
-        }
+        })
     }
 
     /// Sends one member a request, once.
-    async fn order(&self, member: &Member<E>, request: Request, until: LocalTime) -> Result<Reply, Failure> {
-        let patience_ns = until.0.saturating_sub(self.shared.env.now().0);
-        let standing = |said: &str| Standing([(member.options.node, said.to_owned())].into());
-        match member.ask(request, patience_ns, &mut Attempts::new()).await {
-            Ok(Reply::Refused(refused)) => Err(Failure::Refused(refused)),
-            Ok(Reply::Unknown) | Err(crate::server::client::Unanswered::Unknown) => {
-                Err(Failure::Unknown(standing("gave no answer")))
+    #[inline(never)]
+    fn order<'a>(&'a self, member: &'a Member<E>, request: Request, until: LocalTime) -> Boxed<'a, Result<Reply, Failure>> {
+        Box::pin(async move {
+            let patience_ns = until.0.saturating_sub(self.shared.env.now().0);
+            let standing = |said: &str| Standing([(member.options.node, said.to_owned())].into());
+            match member.ask(request, patience_ns, &mut Attempts::new()).await {
+                Ok(Reply::Refused(refused)) => Err(Failure::Refused(refused)),
+                Ok(Reply::Unknown) | Err(crate::server::client::Unanswered::Unknown) => {
+                    Err(Failure::Unknown(standing("gave no answer")))
+                }
+                Ok(reply) => Ok(reply),
+                Err(_) => Err(Failure::Address(
+                    member
+                        .trouble()
+                        .map_or_else(|| format!("found no connection to {}", member.options.address), |why| why.to_string()),
+                )),
             }
-            Ok(reply) => Ok(reply),
-            Err(_) => Err(Failure::Address(
-                member
-                    .trouble()
-                    .map_or_else(|| format!("found no connection to {}", member.options.address), |why| why.to_string()),
-            )),
-        }
+        })
     }
 
     /// A member that this client knows.
+    #[inline(never)]
     fn member(&self, who: &Who) -> Result<Arc<Member<E>>, Failure> {
         let members = self.shared.present();
         let node = who.among(members.iter().map(|member| (member.options.node, Some(member.options.address.as_str()))))?;
@@ -409,34 +455,42 @@ impl<E: Env> ClusterClient<E> {
     }
 
     /// A member that the leader knows.
-    async fn resolve(&self, who: &Who) -> Result<NodeId, Failure> {
-        let members = self.members().await?;
-        who.among(members.iter().map(|member| (member.id, member.address.as_deref())))
+    #[inline(never)]
+    fn resolve<'a>(&'a self, who: &'a Who) -> Boxed<'a, Result<NodeId, Failure>> {
+        Box::pin(async move {
+            let members = self.members().await?;
+            who.among(members.iter().map(|member| (member.id, member.address.as_deref())))
+        })
     }
 
     /// The id of the node at an address. A node that waits for a cluster is told of this one first.
-    async fn newcomer(&self, address: &str) -> Result<NodeId, Failure> {
-        let (until, mut pauses) = (self.deadline(), self.pauses());
-        let status = self.status_of_leader(until).await?;
-        let invitation = Invitation { cluster: status.cluster, address: status.leader_address().map(str::to_owned) };
-        let mut is_invited = false;
-        loop {
-            let found = match probe(&self.shared.env, address, Some(&invitation)).await {
-                Ok(Found { cluster: Some(cluster), node }) if cluster == status.cluster => return Ok(node),
-                Ok(Found { cluster: Some(cluster), .. }) => {
-                    let found =
-                        format!("{address}: found a member of cluster {cluster}, expected a node that belongs to none yet");
+    #[inline(never)]
+    fn newcomer<'a>(&'a self, address: &'a str) -> Boxed<'a, Result<NodeId, Failure>> {
+        Box::pin(async move {
+            let (until, mut pauses) = (self.deadline(), self.pauses());
+            let status = self.status_of_leader(until).await?;
+            let invitation = Invitation { cluster: status.cluster, address: status.leader_address().map(str::to_owned) };
+            let mut is_invited = false;
+            loop {
+                let found = match probe(&self.shared.env, address, Some(&invitation)).await {
+                    Ok(Found { cluster: Some(cluster), node }) if cluster == status.cluster => return Ok(node),
+                    Ok(Found { cluster: Some(cluster), .. }) => {
+                        let found =
+                            format!("{address}: found a member of cluster {cluster}, expected a node that belongs to none yet");
+                        return Err(Failure::Address(found));
+                    }
+                    Ok(Found { cluster: None, .. }) => {
+                        format!("{address}: the node there has not come to this cluster; see its log")
+                    }
+                    Err(trouble) if is_invited => trouble.to_string(),
+                    Err(trouble) => return Err(Failure::Address(trouble.to_string())),
+                };
+                is_invited = true;
+                if !self.pause(&mut pauses, until).await {
                     return Err(Failure::Address(found));
                 }
-                Ok(Found { cluster: None, .. }) => format!("{address}: the node there has not come to this cluster; see its log"),
-                Err(trouble) if is_invited => trouble.to_string(),
-                Err(trouble) => return Err(Failure::Address(trouble.to_string())),
-            };
-            is_invited = true;
-            if !self.pause(&mut pauses, until).await {
-                return Err(Failure::Address(found));
             }
-        }
+        })
     }
 
     fn pauses(&self) -> Backoff {

@@ -9,6 +9,7 @@ use super::member::{Link, Local, Member};
 use super::{ClientState, ClusterClient, Failure, SESSIONS_MAX};
 use crate::server::bond::{self, Bond};
 use crate::server::client::Options;
+use crate::server::compiled::Boxed;
 use crate::server::env::Env;
 use crate::server::probe::{self, Question, Sighting};
 use crate::server::tasks::lock;
@@ -29,11 +30,17 @@ impl<E: Env> ClusterClient<E> {
     /// [`Failure::Address`] if members of two clusters answer, or with the trouble at each address if no member does. [`Self::new`]
     /// connects to members of older releases.
     pub async fn connect(env: E, addresses: impl Addresses) -> Result<Self, Failure> {
-        let addresses = addresses.into_list();
-        let seen = probe::survey(&env, &addresses, &Question::for_status()).await;
-        let client = Self::of_sightings(&env, &seen).map_err(Failure::Address)?;
-        env.spawn(keep_following(Arc::downgrade(&client.shared), env.clone(), addresses));
-        Ok(client)
+        Self::connect_to(env, addresses.into_list()).await
+    }
+
+    #[inline(never)]
+    fn connect_to(env: E, addresses: Vec<String>) -> Boxed<'static, Result<Self, Failure>> {
+        Box::pin(async move {
+            let seen = probe::survey(&env, &addresses, &Question::for_status()).await;
+            let client = Self::of_sightings(&env, &seen).map_err(Failure::Address)?;
+            env.spawn(keep_following(Arc::downgrade(&client.shared), env.clone(), addresses));
+            Ok(client)
+        })
     }
 
     /// Asks every address of every name for its status, all at the same time and whichever cluster answers. A load balancer is asked

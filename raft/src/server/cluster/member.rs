@@ -1,18 +1,18 @@
 //! A client's link to one member: a connection, or a call within the process.
 
 use std::collections::BTreeMap;
-use std::pin::Pin;
 use std::sync::Arc;
 
 use crate::node::request::{Reply, Request};
 use crate::server::bond::Bond;
 use crate::server::client::{Client, Options, Pending, Unanswered};
+use crate::server::compiled::Boxed;
 use crate::server::dialling::Trouble;
 use crate::server::env::Env;
 use crate::types::NodeId;
 
 /// Hands a request to a server in this process. Returns `None` if that server has ended.
-pub(in crate::server) type Local = Box<dyn Fn(Request) -> Option<Pin<Box<dyn Future<Output = Reply> + Send>>> + Send + Sync>;
+pub(in crate::server) type Local = Box<dyn Fn(Request) -> Option<Boxed<'static, Reply>> + Send + Sync>;
 
 /// The attempts of one query that may still get an answer.
 pub(super) type Attempts = BTreeMap<NodeId, Pending>;

@@ -86,6 +86,7 @@ use self::window::{NoNumber, Number, Window};
 use super::Halted;
 use super::bond::Bond;
 use super::client::Options;
+use super::compiled::Boxed;
 use super::dialling::Trouble;
 use super::env::Env;
 use super::tasks::lock;
@@ -229,6 +230,7 @@ impl<E: Env> ClusterClient<E> {
         Self::of_members(env, bond, members, 1)
     }
 
+    #[inline(never)]
     fn of_members(env: E, bond: Arc<Bond>, members: Vec<Arc<Member<E>>>, sessions: usize) -> Self {
         let session = |_| Session {
             window: Mutex::default(),
@@ -270,26 +272,32 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// See [`Failure`].
     pub async fn command_at(&self, command: impl Into<Bytes>) -> Result<(LogIndex, Bytes), Failure> {
-        let (command, until) = (command.into(), self.deadline());
-        let shared = &*self.shared;
-        let own = shared.free_session();
-        // The semaphore is never closed.
-        let _place = shared.in_time(until, own.places.acquire()).await?;
-        loop {
-            let held = shared.number(own, until).await?;
-            let Number { session, sequence } = held.number;
-            let request = || {
-                let first_outstanding = lock(&own.window).first_awaited(held.number);
-                Request::Command { session, sequence, first_outstanding, command: command.clone() }
-            };
-            match shared.ask(until, request, &mut Attempts::new()).await? {
-                Verdict::Reopen => lock(&own.window).close(session),
-                Verdict::Done(Reply::Applied { index, output }) => return Ok((index, output)),
-                // No member gives such an answer to a command. The command may have taken effect, so it is not repeated.
-                Verdict::Done(_) => return Err(Failure::Unknown(shared.standing())),
-                _ => {}
+        self.command_until(command.into(), self.deadline()).await
+    }
+
+    #[inline(never)]
+    fn command_until(&self, command: Bytes, until: LocalTime) -> Boxed<'_, Result<(LogIndex, Bytes), Failure>> {
+        Box::pin(async move {
+            let shared = &*self.shared;
+            let own = shared.free_session();
+            // The semaphore is never closed.
+            let _place = shared.in_time(until, own.places.acquire()).await?;
+            loop {
+                let held = shared.number(own, until).await?;
+                let Number { session, sequence } = held.number;
+                let request = || {
+                    let first_outstanding = lock(&own.window).first_awaited(held.number);
+                    Request::Command { session, sequence, first_outstanding, command: command.clone() }
+                };
+                match shared.ask(until, &request, &mut Attempts::new()).await? {
+                    Verdict::Reopen => lock(&own.window).close(session),
+                    Verdict::Done(Reply::Applied { index, output }) => return Ok((index, output)),
+                    // No member gives such an answer to a command. The command may have taken effect, so it is not repeated.
+                    Verdict::Done(_) => return Err(Failure::Unknown(shared.standing())),
+                    _ => {}
+                }
             }
-        }
+        })
     }
 
     /// Asks the state machine for its present state. That includes every command that has been answered, to any client.
@@ -305,25 +313,33 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// See [`Failure`].
     pub async fn query_at(&self, query: impl Into<Bytes>) -> Result<(LogIndex, Bytes), Failure> {
-        let (query, until) = (query.into(), self.deadline());
-        let request = || self.reading.request(query.clone());
-        let earlier = &mut Attempts::new();
-        if self.reading == Reading::AnyMember
-            && let Ok(Reply::Answered { applied, output }) =
-                self.shared.ask_member(self.shared.next_turn(), Errand::default().patience_ns(), until, request(), earlier).await
-        {
-            return Ok((applied, output));
-        }
-        loop {
-            let answer = self.shared.ask(until, request, earlier).await;
-            match answer {
-                Ok(Verdict::Done(Reply::Answered { applied, output })) => return Ok((applied, output)),
-                // A query has no effect.
-                Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
-                Err(failure) => return Err(failure),
-                Ok(_) => {}
+        self.query_until(query.into(), self.deadline()).await
+    }
+
+    #[inline(never)]
+    fn query_until(&self, query: Bytes, until: LocalTime) -> Boxed<'_, Result<(LogIndex, Bytes), Failure>> {
+        Box::pin(async move {
+            let request = || self.reading.request(query.clone());
+            let earlier = &mut Attempts::new();
+            if self.reading == Reading::AnyMember
+                && let Ok(Reply::Answered { applied, output }) = self
+                    .shared
+                    .ask_member(self.shared.next_turn(), Errand::default().patience_ns(), until, request(), earlier)
+                    .await
+            {
+                return Ok((applied, output));
             }
-        }
+            loop {
+                let answer = self.shared.ask(until, &request, earlier).await;
+                match answer {
+                    Ok(Verdict::Done(Reply::Answered { applied, output })) => return Ok((applied, output)),
+                    // A query has no effect.
+                    Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
+                    Err(failure) => return Err(failure),
+                    Ok(_) => {}
+                }
+            }
+        })
     }
 
     /// The member that answered last, or that is said to lead, if there is one.
@@ -392,7 +408,7 @@ impl<E: Env> ClientState<E> {
     async fn open_session(&self, session: &Session, until: LocalTime) -> Result<(), Failure> {
         let _opening = self.in_time(until, session.opening.lock()).await?;
         while !lock(&session.window).is_open() {
-            match self.ask(until, || Request::Register, &mut Attempts::new()).await {
+            match self.ask(until, &|| Request::Register, &mut Attempts::new()).await {
                 Ok(Verdict::Done(Reply::Registered { session: id })) => lock(&session.window).open(id),
                 // An unused session counts as no effect.
                 Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
@@ -404,7 +420,12 @@ impl<E: Env> ClientState<E> {
     }
 
     /// Asks one member after the other until one has an answer, or until the request needs another number.
-    async fn ask(&self, until: LocalTime, request: impl Fn() -> Request, earlier: &mut Attempts) -> Result<Verdict, Failure> {
+    async fn ask(
+        &self,
+        until: LocalTime,
+        request: &(dyn Fn() -> Request + Sync),
+        earlier: &mut Attempts,
+    ) -> Result<Verdict, Failure> {
         self.ask_on(&mut Errand::default(), until, request, earlier).await
     }
 
@@ -413,7 +434,7 @@ impl<E: Env> ClientState<E> {
         &self,
         errand: &mut Errand,
         until: LocalTime,
-        request: impl Fn() -> Request,
+        request: &(dyn Fn() -> Request + Sync),
         earlier: &mut Attempts,
     ) -> Result<Verdict, Failure> {
         loop {
@@ -493,6 +514,7 @@ impl<E: Env> ClientState<E> {
             .all(|member| member.is_gone() || matches!(member.trouble(), Some(Trouble::Stranger { .. } | Trouble::Denied { .. })))
     }
 
+    #[inline(never)]
     fn standing(&self) -> Standing {
         let route = lock(&self.route);
         let said = |at: usize, member: &Member<E>| match (member.trouble(), route.refusal(at)) {

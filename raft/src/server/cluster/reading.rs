@@ -11,6 +11,7 @@ use super::errand::Errand;
 use super::{Attempts, ClientState, ClusterClient, Failure};
 use crate::node::request::{Refused, Reply, Request};
 use crate::server::client::Unanswered;
+use crate::server::compiled::Boxed;
 use crate::server::env::Env;
 use crate::server::tasks::lock;
 use crate::types::{LocalTime, LogIndex};
@@ -59,33 +60,36 @@ impl<E: Env> ClusterClient<E> {
     }
 
     /// Asks one member after the other, until one has applied an entry. Returns its turn, too.
-    pub(super) async fn query_members(
+    #[inline(never)]
+    pub(super) fn query_members(
         &self,
         first: usize,
         index: LogIndex,
         query: Bytes,
         until: LocalTime,
-    ) -> Result<(usize, LogIndex, Bytes), Failure> {
-        let (shared, earlier) = (&*self.shared, &mut Attempts::new());
-        let mut patience_ns = Errand::default().patience_ns();
-        for asked in 1_usize.. {
-            let turn = first.wrapping_add(asked - 1);
-            match shared.ask_member(turn, patience_ns, until, Request::LocalQuery { query: query.clone() }, earlier).await {
-                Ok(Reply::Answered { applied, output }) if applied >= index => return Ok((turn, applied, output)),
-                Ok(Reply::Refused(Refused::TooLarge)) => return Err(Failure::Refused(Refused::TooLarge)),
-                // All members may be busy with the same slow command.
-                Err(Unanswered::Unknown) => patience_ns = patience_ns.saturating_add(patience_ns / 4),
-                _ => {}
+    ) -> Boxed<'_, Result<(usize, LogIndex, Bytes), Failure>> {
+        Box::pin(async move {
+            let (shared, earlier) = (&*self.shared, &mut Attempts::new());
+            let mut patience_ns = Errand::default().patience_ns();
+            for asked in 1_usize.. {
+                let turn = first.wrapping_add(asked - 1);
+                match shared.ask_member(turn, patience_ns, until, Request::LocalQuery { query: query.clone() }, earlier).await {
+                    Ok(Reply::Answered { applied, output }) if applied >= index => return Ok((turn, applied, output)),
+                    Ok(Reply::Refused(Refused::TooLarge)) => return Err(Failure::Refused(Refused::TooLarge)),
+                    // All members may be busy with the same slow command.
+                    Err(Unanswered::Unknown) => patience_ns = patience_ns.saturating_add(patience_ns / 4),
+                    _ => {}
+                }
+                let has_asked_all = asked.is_multiple_of(lock(&shared.members).len());
+                if has_asked_all && shared.env.now() < until {
+                    shared.env.sleep_until(shared.env.now().plus_ns(PAUSE_NS).min(until)).await;
+                }
+                if shared.env.now() >= until || shared.is_nobody_there() {
+                    break;
+                }
             }
-            let has_asked_all = asked.is_multiple_of(lock(&shared.members).len());
-            if has_asked_all && shared.env.now() < until {
-                shared.env.sleep_until(shared.env.now().plus_ns(PAUSE_NS).min(until)).await;
-            }
-            if shared.env.now() >= until || shared.is_nobody_there() {
-                break;
-            }
-        }
-        Err(Failure::OutOfTime(shared.standing()))
+            Err(Failure::OutOfTime(shared.standing()))
+        })
     }
 }
 

@@ -12,6 +12,7 @@ use super::errand::Errand;
 use super::reading::PAUSE_NS;
 use super::{Attempts, ClientState, ClusterClient, Failure};
 use crate::node::request::{Reply, Request};
+use crate::server::compiled::Boxed;
 use crate::server::env::Env;
 use crate::server::progress::Progress;
 use crate::server::tasks::lock;
@@ -60,21 +61,24 @@ impl<E: Env> ClusterClient<E> {
         Ok((applied, output))
     }
 
-    async fn wait_applied_until(&self, index: LogIndex, until: LocalTime) -> Result<LogIndex, Failure> {
-        let (shared, tip) = (&self.shared, &self.shared.tip);
-        if tip.applied.index() < index {
-            let is_running = {
-                let (callers, is_running) = &mut *lock(&tip.waiting);
-                *callers += 1;
-                std::mem::replace(is_running, true)
-            };
-            let _waiter = Waiter(tip);
-            if !is_running {
-                shared.env.spawn(Arc::clone(shared).follow_tip());
+    #[inline(never)]
+    fn wait_applied_until(&self, index: LogIndex, until: LocalTime) -> Boxed<'_, Result<LogIndex, Failure>> {
+        Box::pin(async move {
+            let (shared, tip) = (&self.shared, &self.shared.tip);
+            if tip.applied.index() < index {
+                let is_running = {
+                    let (callers, is_running) = &mut *lock(&tip.waiting);
+                    *callers += 1;
+                    std::mem::replace(is_running, true)
+                };
+                let _waiter = Waiter(tip);
+                if !is_running {
+                    shared.env.spawn(Arc::clone(shared).follow_tip());
+                }
+                shared.in_time(until, tip.applied.wait_for(index)).await?;
             }
-            shared.in_time(until, tip.applied.wait_for(index)).await?;
-        }
-        Ok(tip.applied.index())
+            Ok(tip.applied.index())
+        })
     }
 }
 

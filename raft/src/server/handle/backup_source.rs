@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::patience::{Patience, is_at_work};
 use crate::node::request::Refused;
 use crate::server::cluster::{ClusterClient, Failure};
+use crate::server::compiled::Boxed;
 use crate::server::env::Env;
 use crate::status::{Kind, ProblemKind, Status};
 use crate::types::{LogIndex, NodeId};
@@ -21,35 +22,38 @@ const NO_SNAPSHOT: Failure = Failure::Refused(Refused::NoSnapshot);
 
 impl<E: Env> ClusterClient<E> {
     /// The status of a member whose snapshot has every command that was answered before this call.
-    pub(super) async fn snapshot_for_backup(&self) -> Result<Status, Failure> {
-        let leader = self.leader_after_its_work().await?;
-        let mut members = Vec::from_iter(leader.members.iter().filter(|member| member.kind != Kind::Witness));
-        let odd = self.outvoted(&leader, members.len()).await;
-        members.retain(|member| !odd.contains(&member.id));
-        members.sort_by_key(|member| (member.id != leader.id, member.lag));
-        let (mut first_failure, mut unchecked, mut is_in_doubt) = (None, Vec::new(), false);
-        for member in members {
-            let status = if member.id == leader.id { Ok(leader.clone()) } else { self.status(member.id).await };
-            let Some(status) = status.ok().filter(|status| status.role.is_some()) else { continue };
-            if !checks_snapshots(&status) {
-                unchecked.push(member.id);
-                continue;
-            }
-            match self.snapshot_including(member.id, leader.applied_index).await {
-                Ok(status) => return Ok(status),
-                Err(failure) => {
-                    is_in_doubt |= may_be_unreadable(&status, &failure);
-                    first_failure.get_or_insert(failure);
+    #[inline(never)]
+    pub(super) fn snapshot_for_backup(&self) -> Boxed<'_, Result<Status, Failure>> {
+        Box::pin(async move {
+            let leader = self.leader_after_its_work().await?;
+            let mut members = Vec::from_iter(leader.members.iter().filter(|member| member.kind != Kind::Witness));
+            let odd = self.outvoted(&leader, members.len()).await;
+            members.retain(|member| !odd.contains(&member.id));
+            members.sort_by_key(|member| (member.id != leader.id, member.lag));
+            let (mut first_failure, mut unchecked, mut is_in_doubt) = (None, Vec::new(), false);
+            for member in members {
+                let status = if member.id == leader.id { Ok(leader.clone()) } else { self.status(member.id).await };
+                let Some(status) = status.ok().filter(|status| status.role.is_some()) else { continue };
+                if !checks_snapshots(&status) {
+                    unchecked.push(member.id);
+                    continue;
+                }
+                match self.snapshot_including(member.id, leader.applied_index).await {
+                    Ok(status) => return Ok(status),
+                    Err(failure) => {
+                        is_in_doubt |= may_be_unreadable(&status, &failure);
+                        first_failure.get_or_insert(failure);
+                    }
                 }
             }
-        }
-        for node in unchecked.into_iter().filter(|_| !is_in_doubt) {
-            match self.snapshot_including(node, leader.applied_index).await {
-                Ok(status) => return Ok(status),
-                Err(failure) => first_failure.get_or_insert(failure),
-            };
-        }
-        Err(first_failure.unwrap_or(NO_SNAPSHOT))
+            for node in unchecked.into_iter().filter(|_| !is_in_doubt) {
+                match self.snapshot_including(node, leader.applied_index).await {
+                    Ok(status) => return Ok(status),
+                    Err(failure) => first_failure.get_or_insert(failure),
+                };
+            }
+            Err(first_failure.unwrap_or(NO_SNAPSHOT))
+        })
     }
 
     /// The members whose state differs from one that most of so many members have.

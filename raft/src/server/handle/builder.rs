@@ -10,14 +10,16 @@ use std::time::Duration;
 
 use thiserror::Error;
 
+use super::driver::{Launcher, OwnTap, launcher};
 use super::type_name::name_of;
 use super::typed::Typed;
 use super::{Machine, Raft, Raw, Replicated, Role, nanos};
 use crate::applier::StateMachine;
+use crate::applier::erased::AnyMachine;
 use crate::config::Config;
 use crate::server::cluster::Addresses;
 use crate::server::limits::Limits;
-use crate::server::network::{MemNetwork, Network};
+use crate::server::network::{MemNetwork, Network, Standard};
 use crate::server::stores::{LogStore, MemDisk, SnapshotStore};
 use crate::server::tap::Tap;
 use crate::server::{Halted, StartError};
@@ -66,13 +68,17 @@ pub(super) enum Place {
     Memory(MemDisk),
 }
 
+type MakeLauncher<S> = fn(S, OwnTap<S>) -> Launcher<Standard>;
+
 type Tune<T> = Vec<Box<dyn Fn(&mut T) + Send + Sync>>;
 
 /// The settings of a member. The same ones serve for its first start, each restart, and a start after its disk was lost.
 #[must_use = "a builder does nothing until it is started"]
 pub struct Builder<M: Replicated> {
     pub(super) machine: M::Inner,
-    pub(super) tap: Option<Box<dyn Tap<M::Inner>>>,
+    pub(super) tap: OwnTap<M::Inner>,
+    /// A pointer, so that only a crate that calls [`Self::tap`] generates a driver for its state machine.
+    pub(super) launcher: MakeLauncher<M::Inner>,
     pub(super) parts: Parts,
     pub(super) settings: Settings,
 }
@@ -177,7 +183,7 @@ impl<M: Replicated> Builder<M> {
             config: Vec::new(),
             limits: Vec::new(),
         };
-        Self { machine, tap: None, parts, settings }
+        Self { machine, tap: None, launcher: |machine, _| launcher(AnyMachine::new(machine), None), parts, settings }
     }
 
     /// The host and port at which members and clients connect. Default: a free port on loopback. Any other host needs TLS, or
@@ -338,8 +344,11 @@ impl<M: Replicated> Builder<M> {
     }
 
     /// Shows each input and effect of the node to a tap, in the place of [`Tracing`](crate::Tracing).
+    ///
+    /// A tap sees the node with its type of state machine, so the calling crate compiles a driver of its own.
     pub fn tap(mut self, tap: impl Tap<M::Inner>) -> Self {
         self.tap = Some(Box::new(tap));
+        self.launcher = launcher;
         self
     }
 }

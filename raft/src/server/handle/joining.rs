@@ -13,7 +13,7 @@ use thiserror::Error;
 
 use super::patience::{Patience, is_at_work};
 use super::succession::{Absent, Joiner, Occupant};
-use super::{BuildError, Consistency, Raft, Replicated, Role, nanos};
+use super::{BuildError, Consistency, Role, Untyped, nanos};
 use crate::membership::{Change, ChangeError};
 use crate::server::backoff::Backoff;
 use crate::server::cluster::Failure;
@@ -80,7 +80,7 @@ struct Seen {
     caught_up: Option<(Term, LocalTime)>,
 }
 
-impl<M: Replicated, E: Env> Raft<M, E> {
+impl<E: Env> Untyped<E> {
     /// Takes steps until the node has its role.
     pub(super) async fn join(&self, join: Join<'_>) -> Result<(), BuildError> {
         let env = &self.inner.env;
@@ -95,7 +95,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
                 Err(Wait::Failed(refused @ Failure::Refused(_))) => return Err(BuildError::Join(refused.to_string())),
                 Err(why) => hasty.examine(why).await,
             };
-            let (status, now) = (self.status(), env.now());
+            let (status, now) = (self.inner.status(), env.now());
             // A node that has caught up makes no progress by following the writes of clients.
             if matches!(why, Wait::Behind | Wait::NotAdded) {
                 patience.reach(now, (status.applied_index, status.snapshot_bytes_done));
@@ -120,9 +120,8 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         match why {
             Wait::Silent(_) => (why, true),
             Wait::Behind => {
-                // The state machine is away from the node while it decodes a state or applies commands.
-                let is_away = self.inner.running().is_ok_and(|shared| shared.look(|node| node.applier().is_none()));
-                (why, is_away || is_at_work(&self.status()))
+                let is_away = self.inner.running().is_ok_and(|shared| shared.is_machine_away());
+                (why, is_away || is_at_work(&self.inner.status()))
             }
             // A leader applies nothing while it encodes its state.
             Wait::Failed(failure @ (Failure::OutOfTime(_) | Failure::Unknown(_) | Failure::NoMember(_))) => {
@@ -137,16 +136,16 @@ impl<M: Replicated, E: Env> Raft<M, E> {
 
     /// Takes the next steps.
     async fn step(&self, join: Join<'_>, seen: &mut Seen) -> Result<(), Wait> {
-        let (me, client) = (self.id(), self.client()?);
+        let (me, client) = (self.inner.id, self.client()?);
         if join.role == Role::Added {
-            self.status().member(me).ok_or(Wait::NotAdded)?;
+            self.inner.status().member(me).ok_or(Wait::NotAdded)?;
             return self.catch_up_with_leader().await;
         }
         if client.members().await?.iter().all(|member| member.id != me) {
             if seen.was_member {
                 return Err(Failure::Removed.into());
             }
-            client.change(Change::default().learner(me).at(me, self.address())).await?;
+            client.change(Change::default().learner(me).at(me, &self.inner.address)).await?;
         }
         seen.was_member = true;
         self.catch_up_with_leader().await?;
@@ -156,7 +155,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     }
 
     async fn catch_up_with_leader(&self) -> Result<(), Wait> {
-        match self.read_with(Consistency::Linearizable, |_| ()).await {
+        match self.wait_for_state(Consistency::Linearizable).await {
             Err(Failure::OutOfTime(_)) => Err(Wait::Behind),
             result => Ok(result?),
         }
@@ -164,7 +163,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
 
     /// Gives the node its role and its address, and removes the members that it succeeds, all in one change.
     async fn take_place(&self, join: Join<'_>, seen: &mut Seen) -> Result<(), Wait> {
-        let (me, client) = (self.id(), self.client()?);
+        let (me, client) = (self.inner.id, self.client()?);
         let members = client.configuration(client.deadline()).await?;
         if members.is_joint() {
             return Err(Failure::Change(ChangeError::UnderWay).into());
@@ -174,11 +173,12 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         let is_missed = |member: &Absent| member.kind != Kind::Learner && member.silent_for >= join.silence;
         let has_full_list = gets_vote && absent.iter().any(is_missed) && self.is_full(join.list, &leader).await;
         let leaving = Joiner { gets_vote, has_full_list, silence: join.silence }.succeeds(&absent).map_err(Wait::Silent)?;
-        if !gets_vote && leaving.is_empty() && members.address(me) == Some(self.address()) {
+        if !gets_vote && leaving.is_empty() && members.address(me) == Some(&self.inner.address) {
             return Ok(());
         }
         // An earlier attempt may still give this node its vote. It must not remove a second voter then.
-        let change = leaving.iter().copied().fold(Change::default().only_if(members).at(me, self.address()), Change::without);
+        let change =
+            leaving.iter().copied().fold(Change::default().only_if(members).at(me, &self.inner.address), Change::without);
         client.change(if gets_vote { change.voter(me) } else { change }).await?;
         for old in leaving.iter().filter_map(|id| leader.member(*id)) {
             tracing::info!(target: "squall", node = me.0, "has taken the place of {old}, which was silent");
@@ -188,14 +188,14 @@ impl<M: Replicated, E: Env> Raft<M, E> {
 
     /// The status of the leader, and the other members that it misses.
     async fn find_absent(&self, join: Join<'_>, seen: &mut Seen) -> Result<(Status, Vec<Absent>), Wait> {
-        let (env, asked_at) = (self.env(), self.env().now());
+        let (env, asked_at) = (&self.inner.env, self.inner.env.now());
         let leader = self.client.status_of_leader(self.client.deadline()).await?;
         seen.caught_up.take_if(|(term, _)| *term != leader.term);
         let (_, since) = *seen.caught_up.get_or_insert((leader.term, env.now()));
         let recently = Duration::from_nanos(asked_at.0.saturating_sub(since.0)).min(join.silence);
         let mut absent = Vec::new();
-        for member in leader.members.iter().filter(|member| member.id != self.id()) {
-            let is_here = member.address.as_deref() == Some(self.address());
+        for member in leader.members.iter().filter(|member| member.id != self.inner.id) {
+            let is_here = member.address.as_deref() == Some(&self.inner.address);
             let Some(silent_for) = member.last_contact.filter(|span| *span >= recently) else {
                 if is_here {
                     return Err(Wait::AddressInUse(member.clone()));
@@ -205,7 +205,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
             let at_its_address = match &member.address {
                 _ if is_here => Occupant::Joiner,
                 Some(address) if silent_for >= join.silence => match member_at(env, address, Some(leader.cluster)).await {
-                    Ok(found) if found.id == self.id() => Occupant::Joiner,
+                    Ok(found) if found.id == self.inner.id => Occupant::Joiner,
                     Ok(found) if found.id == member.id && found.halted.is_none() => Occupant::Itself,
                     _ => Occupant::Neither,
                 },
@@ -220,7 +220,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     async fn is_full(&self, list: &[String], leader: &Status) -> bool {
         let mut found = BTreeSet::new();
         for address in list {
-            let Ok(status) = member_at(self.env(), address, Some(leader.cluster)).await else { return false };
+            let Ok(status) = member_at(&self.inner.env, address, Some(leader.cluster)).await else { return false };
             found.insert(status.id);
         }
         found.len() >= voters_among(&leader.members)

@@ -1,19 +1,20 @@
 //! A typed handle on one member of a cluster. It joins by one address, and takes commands and reads at any member.
 //!
-//! [`Raft`] is a [`Server`] and a [`ClusterClient`] whose own member is a direct link. So sessions, repetitions and the search for
+//! [`Raft`] is a [`Server`](super::Server) and a [`ClusterClient`] whose own member is a direct link. So sessions, repetitions and the search for
 //! the leader are those of every other client. It touches the outside through [`Env`] only, and a simulator can run it.
 //!
 //! Read next: `machine` has the traits and `typed` adapts them, `builder` and `starting` begin a member, `finding` and `joining` bring it into its
 //! cluster, and `record` remembers that. `reading` serves reads, `events` tells what happens, and `upkeep` keeps addresses right.
+//! `untyped` is the handle without the type of its state machine, and `driver` is its server.
 //! `succession` chooses the member that a new one replaces, and `removal` tells that member.
 
 mod backup;
 mod backup_source;
 mod builder;
 mod census;
+mod driver;
 mod encoding;
 mod events;
-
 mod finding;
 mod health;
 mod joining;
@@ -30,28 +31,25 @@ mod succession;
 mod survey;
 mod type_name;
 mod typed;
+mod untyped;
 mod upkeep;
 
 use std::fmt;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::marker::PhantomData;
 use std::time::Duration;
 
 #[doc(hidden)]
 pub use self::backup::revive_record;
 pub use self::backup::{Backup, RestoreFailure, Restored, restore};
 pub use self::builder::{BuildError, Builder};
-use self::events::{Ending, Hub};
 pub use self::events::{Event, Leadership, Leaderships, Observer, Overflow};
 pub use self::machine::{Machine, Raw, Replicated};
 pub use self::reading::Consistency;
-use super::Server;
-use super::cluster::{ClusterClient, Failure, Snapshot, Standing, Who};
-use super::env::{Env, Task as _};
+use self::untyped::{Inner, Untyped};
+use super::cluster::{ClusterClient, Failure, Snapshot, Who};
+use super::env::Env;
 use super::network::Standard;
-use super::shared_node::SharedNode;
 use super::stats::Stats;
-use super::tasks::lock;
 use crate::membership::Change;
 use crate::node::request::Refused;
 use crate::status::{Member, Status};
@@ -63,11 +61,8 @@ use crate::types::{LogIndex, NodeId};
 /// Each call has a time limit ([`Self::within`]), and its future may be dropped at any time. A command that was given up may still
 /// take effect.
 pub struct Raft<M: Replicated, E: Env = Standard> {
-    inner: Arc<Inner<M, E>>,
-    /// The member's client, with this handle's time limit.
-    client: ClusterClient<E>,
-    /// `None` in the handle of [`Replicated::tend`]. The lock only makes it `Sync`.
-    _owner: Option<Arc<Mutex<Owner<M, E>>>>,
+    untyped: Untyped<E>,
+    types: PhantomData<fn(M) -> M>,
 }
 
 /// A command that took effect.
@@ -90,44 +85,9 @@ enum Role {
     Added,
 }
 
-/// The state that the handles and the upkeep of a member share.
-struct Inner<M: Replicated, E: Env> {
-    env: E,
-    id: NodeId,
-    address: String,
-    /// `None` from the beginning of a shutdown.
-    server: Mutex<Option<Server<M::Inner, E>>>,
-    /// Weak, because a shutdown waits until the state machine is dropped.
-    shared: Weak<SharedNode<M::Inner, E>>,
-    /// Held during a shutdown.
-    stopping: tokio::sync::Mutex<()>,
-    /// The figures at the beginning of the shutdown.
-    last: Mutex<(Status, Stats)>,
-    client: ClusterClient<E>,
-    hub: Arc<Hub>,
-    has_joined: AtomicBool,
-    #[cfg(feature = "metrics")]
-    apply_seconds: ::metrics::Histogram,
-}
-
-/// Ends the member when the last handle is dropped.
-struct Owner<M: Replicated, E: Env> {
-    inner: Arc<Inner<M, E>>,
-    upkeep: E::Task,
-}
-
-impl<M: Replicated, E: Env> Drop for Owner<M, E> {
-    fn drop(&mut self) {
-        self.upkeep.abort();
-        drop(self.inner.take_server(Failure::Stopped));
-        self.inner.hub.end(Failure::Stopped);
-        self.inner.client.close();
-    }
-}
-
 impl<M: Replicated, E: Env> Clone for Raft<M, E> {
     fn clone(&self) -> Self {
-        Self { inner: Arc::clone(&self.inner), client: self.client.clone(), _owner: self._owner.clone() }
+        self.untyped.clone().typed()
     }
 }
 
@@ -142,7 +102,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     /// The same member with another time limit for each call. Default 10 s.
     #[must_use]
     pub fn within(&self, limit: Duration) -> Self {
-        Self { client: self.client.within(limit), ..self.clone() }
+        self.untyped.within(limit).typed()
     }
 
     /// Has a command carried out exactly once, whichever member leads.
@@ -151,12 +111,12 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     /// After [`Failure::Unknown`], the command may have taken effect. After [`Failure::Answer`] it has. After any other, it never will.
     pub async fn apply(&self, command: M::Command) -> Result<Done<M::Answer>, Failure> {
         #[cfg(feature = "metrics")]
-        let began = self.inner.env.now();
+        let began = self.untyped.inner.env.now();
         let done = self.client()?.apply::<M>(command).await;
         #[cfg(feature = "metrics")]
-        self.inner.apply_seconds.record(Duration::from_nanos(self.inner.env.now().0.saturating_sub(began.0)));
+        self.untyped.inner.apply_seconds.record(Duration::from_nanos(self.untyped.inner.env.now().0.saturating_sub(began.0)));
         done.map_err(|failure| match failure {
-            Failure::NoMember(_) => self.inner.hub.view().err().unwrap_or(failure),
+            Failure::NoMember(_) => self.untyped.inner.hub.view().err().unwrap_or(failure),
             other => other,
         })
     }
@@ -167,18 +127,13 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     /// # Errors
     /// [`Failure::Halted`] if the member had halted before. It is stopped nevertheless.
     pub async fn shutdown(&self) -> Result<(), Failure> {
-        self.inner.stop(Failure::Stopped).await;
-        self.inner.client.close();
-        match self.inner.hub.view() {
-            Err(halted @ Failure::Halted(_)) => Err(halted),
-            _ => Ok(()),
-        }
+        self.untyped.shutdown().await
     }
 
     /// Waits until the member has ended, and returns why: [`Failure::Stopped`], [`Failure::Removed`] or [`Failure::Halted`]. It has
     /// no time limit. A service should exit then: a shutdown is complete, so a leader has handed over.
     pub async fn ended(&self) -> Failure {
-        self.inner.hub.ended().await
+        self.untyped.inner.hub.ended().await
     }
 
     /// This member's client of the whole cluster, which can also ask and order other members.
@@ -186,17 +141,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     /// # Errors
     /// The reason why this member has ended.
     pub fn client(&self) -> Result<&ClusterClient<E>, Failure> {
-        self.inner.hub.view().map(|_| &self.client)
-    }
-
-    /// Waits for work at this member until the time limit. That work has no effect.
-    async fn in_time<T>(&self, work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-        let until = self.client.deadline();
-        tokio::select! {
-            biased;
-            result = work => result,
-            () = self.inner.env.sleep_until(until) => Err(Failure::OutOfTime(Standing([(self.id(), self.status().to_string())].into()))),
-        }
+        self.untyped.client()
     }
 }
 
@@ -205,44 +150,44 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     /// The id of this member. It belongs to the folder.
     #[must_use]
     pub fn id(&self) -> NodeId {
-        self.inner.id
+        self.untyped.inner.id
     }
 
     /// The environment of the member, for the clock and the tasks of code beside it.
     #[must_use]
     pub fn env(&self) -> &E {
-        &self.inner.env
+        &self.untyped.inner.env
     }
 
     /// The address at which members and clients reach this member.
     #[must_use]
     pub fn address(&self) -> &str {
-        &self.inner.address
+        &self.untyped.inner.address
     }
 
     /// How this member is: its role, term, leader and indexes, and the lag, last contact and breaker of each peer.
     #[must_use]
     pub fn status(&self) -> Status {
-        self.inner.status()
+        self.untyped.inner.status()
     }
 
     /// The counters of its connections since the start.
     #[must_use]
     pub fn stats(&self) -> Stats {
-        self.inner.stats()
+        self.untyped.inner.stats()
     }
 
     /// The present leadership, and then each change of it.
     #[must_use]
     pub fn leadership(&self) -> Leaderships {
-        self.inner.hub.leaderships()
+        self.untyped.inner.hub.leaderships()
     }
 
     /// The events from now on that pass a filter, in a queue of this capacity. The filter runs under the node's lock, so it must be
     /// quick and must not call the handle.
     #[must_use]
     pub fn observe(&self, filter: impl Fn(&Event) -> bool + Send + 'static, capacity: usize, overflow: Overflow) -> Observer {
-        self.inner.hub.observe(Box::new(filter), capacity, overflow)
+        self.untyped.inner.hub.observe(Box::new(filter), capacity, overflow)
     }
 
     /// Waits until this member knows a leader, and returns it.
@@ -250,7 +195,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     /// # Errors
     /// [`Failure::OutOfTime`], or the reason why this member has ended.
     pub async fn wait_for_leader(&self) -> Result<NodeId, Failure> {
-        self.in_time(self.inner.hub.until(|view| view.leadership.leader)).await
+        self.untyped.wait_for_leader().await
     }
 
     /// Waits until this member has applied the entry with an index, and returns the last one that it has applied.
@@ -258,7 +203,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     /// # Errors
     /// As [`Self::wait_for_leader`].
     pub async fn wait_applied(&self, index: LogIndex) -> Result<LogIndex, Failure> {
-        self.in_time(self.inner.hub.until(|view| Some(view.applied).filter(|applied| *applied >= index))).await
+        self.untyped.wait_applied(index).await
     }
 }
 
@@ -355,56 +300,6 @@ impl<E: Env> ClusterClient<E> {
     pub async fn read_at_least<M: Replicated>(&self, index: LogIndex, query: M::Command) -> Result<Done<M::Answer>, Failure> {
         let (index, answer) = self.query_at_least(index, M::encode(query)?).await?;
         Ok(Done { answer: M::decode(answer).map_err(Failure::Invalid)?, index })
-    }
-}
-
-impl<M: Replicated, E: Env> Inner<M, E> {
-    /// The node, or the reason why the member has ended.
-    fn running(&self) -> Result<Arc<SharedNode<M::Inner, E>>, Failure> {
-        self.hub.view().and_then(|_| self.shared.upgrade().ok_or(Failure::Stopped))
-    }
-
-    fn status(&self) -> Status {
-        let status = lock(&self.server).as_ref().map_or_else(|| lock(&self.last).0.clone(), Server::status);
-        Status { is_removed: status.is_removed || self.hub.is_removed(), ..status }
-    }
-
-    fn stats(&self) -> Stats {
-        lock(&self.server).as_ref().map_or_else(|| lock(&self.last).1, Server::stats)
-    }
-
-    fn has_joined(&self) -> bool {
-        self.has_joined.load(Ordering::Acquire)
-    }
-
-    fn is_address_in_log(&self) -> bool {
-        self.running().is_ok_and(|shared| shared.look(|node| node.members().address(self.id) == Some(&self.address)))
-    }
-
-    fn hear_address(&self, member: NodeId, address: &str) {
-        self.shared.upgrade().iter().for_each(|shared| shared.hear_address(member, address));
-    }
-
-    fn pause(&self, span_ns: u64) -> impl Future<Output = ()> + use<M, E> {
-        let env = self.env.clone();
-        async move { env.sleep_until(env.now().plus_ns(span_ns)).await }
-    }
-
-    /// Ends the member for its callers, and returns its server if that still runs.
-    fn take_server(&self, why: Failure) -> Option<Server<M::Inner, E>> {
-        self.hub.close(why);
-        let server = &mut *lock(&self.server);
-        *lock(&self.last) =
-            server.as_ref().map(|server| (Status { role: None, leader: None, ..server.status() }, server.stats()))?;
-        server.take()
-    }
-
-    async fn stop(&self, why: Failure) {
-        let _stopping = self.stopping.lock().await;
-        let _ending = Ending(&self.hub);
-        if let Some(server) = self.take_server(why) {
-            server.shutdown().await;
-        }
     }
 }
 

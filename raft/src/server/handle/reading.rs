@@ -6,10 +6,12 @@ use std::panic::resume_unwind;
 
 use bytes::Bytes;
 
-use super::{Raft, Replicated};
+use super::driver::{Read, Value, downcast};
+use super::{Raft, Replicated, Untyped};
 use crate::node::request::{Refused, Reply, Request};
 use crate::server::answers::Answer;
 use crate::server::cluster::Failure;
+use crate::server::compiled::Boxed;
 use crate::server::env::Env;
 use crate::types::LogIndex;
 
@@ -52,8 +54,32 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         R: Send + 'static,
         F: FnOnce(&M::State) -> R + Send + 'static,
     {
-        let mut read = move |inner: &M::Inner| M::state(inner).map(read);
-        let work = async {
+        let read: Read = Box::new(|machine| Some(Box::new(read(M::state(downcast(machine)?)?))));
+        let value = self.untyped.read(consistency, read).await?;
+        Ok(*value.downcast().expect("the closure above has made the value"))
+    }
+
+    /// Waits until the leader has applied every command that it had accepted before this call, and this member has, too.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub async fn barrier(&self) -> Result<(), Failure> {
+        self.untyped.barrier().await
+    }
+
+    /// Checks with a quorum that this member leads.
+    ///
+    /// # Errors
+    /// [`Refused::NotLeader`] with the leader, if this member knows it.
+    pub async fn verify_leader(&self) -> Result<(), Failure> {
+        self.untyped.verify_leader().await
+    }
+}
+
+impl<E: Env> Untyped<E> {
+    #[inline(never)]
+    fn read(&self, consistency: Consistency, mut read: Read) -> Boxed<'_, Result<Value, Failure>> {
+        let work = async move {
             self.catch_up(consistency).await?;
             loop {
                 let shared = self.inner.running()?;
@@ -66,7 +92,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
                     },
                     Err(back) => read = back,
                 }
-                if self.status().member(self.id()).is_some_and(|me| me.kind == crate::status::Kind::Witness) {
+                if self.inner.status().member(self.inner.id).is_some_and(|me| me.kind == crate::status::Kind::Witness) {
                     return Err(Failure::Invalid("found a witness, expected a member with a state to read".to_owned()));
                 }
                 // The node reads its disk, or a read that was given up still has the state machine.
@@ -74,24 +100,26 @@ impl<M: Replicated, E: Env> Raft<M, E> {
                 self.inner.pause(PAUSE_NS / 10).await;
             }
         };
-        self.in_time(work).await
+        Box::pin(self.in_time(work))
     }
 
-    /// Waits until the leader has applied every command that it had accepted before this call, and this member has, too.
-    ///
-    /// # Errors
-    /// As [`Self::read`].
-    pub async fn barrier(&self) -> Result<(), Failure> {
-        self.client()?.barrier().await?;
-        self.in_time(self.catch_up(Consistency::Linearizable)).await
+    /// Waits until the state is recent enough and decoded.
+    pub async fn wait_for_state(&self, consistency: Consistency) -> Result<(), Failure> {
+        let has_state = self.inner.hooks.has_state;
+        self.read(consistency, Box::new(move |machine| has_state(machine).then(|| Box::new(()) as _))).await.map(drop)
     }
 
-    /// Checks with a quorum that this member leads.
-    ///
-    /// # Errors
-    /// [`Refused::NotLeader`] with the leader, if this member knows it.
-    pub async fn verify_leader(&self) -> Result<(), Failure> {
-        self.in_time(async { self.confirm(Request::Query { query: Bytes::new() }).await?.map_err(Failure::Refused) }).await
+    #[inline(never)]
+    fn barrier(&self) -> Boxed<'_, Result<(), Failure>> {
+        Box::pin(async {
+            self.client()?.barrier().await?;
+            self.in_time(self.catch_up(Consistency::Linearizable)).await
+        })
+    }
+
+    #[inline(never)]
+    fn verify_leader(&self) -> Boxed<'_, Result<(), Failure>> {
+        Box::pin(self.in_time(async { self.confirm(Request::Query { query: Bytes::new() }).await?.map_err(Failure::Refused) }))
     }
 
     /// Waits until the state is recent enough.

@@ -5,7 +5,7 @@
 //!
 //! Not here: the choice of the peers, and the stop ([`super::upkeep`]).
 
-use super::{Inner, Replicated};
+use super::Inner;
 use crate::membership::Configuration;
 use crate::node::request::{Reply, Request};
 use crate::server::client::{Client, Options};
@@ -17,7 +17,7 @@ use crate::types::{LogIndex, NodeId};
 /// Time limit for the peer's answer.
 const ANSWER_NS: u64 = 2_000_000_000;
 
-impl<M: Replicated, E: Env> Inner<M, E> {
+impl<E: Env> Inner<E> {
     /// Notes the removal of this member, if the peer that has answered with this status can prove it. The peer must be
     /// [kin](crate::server::bond::are_kin), or its indexes mean nothing here.
     pub(super) async fn ask_about_removal(&self, peer: &Status, address: &str) {
@@ -28,16 +28,14 @@ impl<M: Replicated, E: Env> Inner<M, E> {
         let client = Client::new(self.env.clone(), Options::new(peer.cluster, peer.id, address));
         let Ok(Reply::Members { since, members }) = client.ask(Request::Members, ANSWER_NS).await else { return };
         let Ok(shared) = self.running() else { return };
-        let is_proved = shared.look(|node| {
-            node.core().is_some_and(|core| {
-                let (own_since, own) = core.present_members();
-                // A crash may have taken the entry that added it. A peer that lacks this entry, too, proves nothing.
-                let earlier = [LogIndex(own_since.0.saturating_sub(1)), core.log().head().index];
-                let was_added = own.contains(self.id) || earlier.iter().any(|at| core.members_at(*at).contains(self.id));
-                // Later changes may hide that entry here. A present leader has it in any case, because it was committed.
-                let has_all = own_since > LogIndex(0) && peer.is_leader() && peer.term >= core.hard_state().term;
-                (was_added || has_all) && proves_removal(self.id, own_since, peer, since, &members)
-            })
+        let is_proved = shared.has_core_that(&|core| {
+            let (own_since, own) = core.present_members();
+            // A crash may have taken the entry that added it. A peer that lacks this entry, too, proves nothing.
+            let earlier = [LogIndex(own_since.0.saturating_sub(1)), core.log().head().index];
+            let was_added = own.contains(self.id) || earlier.iter().any(|at| core.members_at(*at).contains(self.id));
+            // Later changes may hide that entry here. A present leader has it in any case, because it was committed.
+            let has_all = own_since > LogIndex(0) && peer.is_leader() && peer.term >= core.hard_state().term;
+            (was_added || has_all) && proves_removal(self.id, own_since, peer, since, &members)
         });
         if is_proved {
             tell_of_removal(self.id, since);

@@ -5,7 +5,7 @@
 //!
 //! Not here: a copy that answers before the server boots ([`super::finding`]).
 
-use super::{Inner, Replicated, record};
+use super::{Inner, record};
 use crate::server::bond::{self, side};
 use crate::server::env::Env;
 use crate::server::probe::{self, Question, Sighting};
@@ -21,7 +21,7 @@ const ROUND_NS: u64 = 500_000_000;
 const ROUNDS_WHILE_WELL: u64 = 10;
 
 /// Works until it is dropped.
-pub(super) async fn watch<M: Replicated, E: Env>(inner: &Inner<M, E>, list: &[String]) {
+pub(super) async fn watch<E: Env>(inner: &Inner<E>, list: &[String]) {
     for round in 0_u64.. {
         inner.pause(ROUND_NS).await;
         let own = inner.status();
@@ -33,7 +33,7 @@ pub(super) async fn watch<M: Replicated, E: Env>(inner: &Inner<M, E>, list: &[St
 }
 
 /// Asks the names at which no connected member is. The question tells who asks, so a copy learns of this member, too.
-async fn ask<M: Replicated, E: Env>(inner: &Inner<M, E>, list: &[String], own: &Status) -> Vec<Sighting> {
+async fn ask<E: Env>(inner: &Inner<E>, list: &[String], own: &Status) -> Vec<Sighting> {
     let is_taken =
         |name: &String| own.members.iter().any(|member| member.address.as_ref() == Some(name) && is_reached(own, member.id));
     let names = Vec::from_iter(list.iter().filter(|name| !is_taken(name)).cloned());
@@ -42,9 +42,9 @@ async fn ask<M: Replicated, E: Env>(inner: &Inner<M, E>, list: &[String], own: &
     probe::survey(&inner.env, &names, &Question { cluster: own.cluster, told, samples: 0 }).await
 }
 
-async fn act_on<M: Replicated, E: Env>(inner: &Inner<M, E>, seen: &[Sighting]) {
+async fn act_on<E: Env>(inner: &Inner<E>, seen: &[Sighting]) {
     let own = inner.status();
-    let caller = inner.shared.upgrade().and_then(|shared| lock(&shared.profile.copy).take());
+    let caller = inner.shared.upgrade().and_then(|shared| lock(&shared.profile().copy).take());
     let caller = caller.filter(|(_, origin)| is_only_voter(&own) || bond::differ(own.origin, *origin));
     let called = caller.map(|(address, _)| about_copy(&address, &format!("this one is {}", side(&own))));
     if let Some(words) = copy_among(&own, seen).or(called) {

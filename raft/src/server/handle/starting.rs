@@ -13,32 +13,33 @@ use std::time::Duration;
 
 use super::builder::{Parts, Place, Settings};
 use super::census::digest;
-use super::events::{Feeder, Hub};
+use super::driver::{AnyNode, Launch, Launcher, launcher};
+use super::events::Hub;
 use super::finding::{Known, Outcome, Search, draw, draw_id};
 use super::joining::Join;
 use super::record::{self, Content, Record};
+use super::untyped::{Hooks, Inner, Owner, Untyped};
 use super::upkeep::Upkeep;
-use super::{BuildError, Builder, Consistency, Inner, Owner, Raft, Replicated, Role, health, nanos, rivals, survey};
-use crate::applier::StateMachine;
+use super::{BuildError, Builder, Consistency, Raft, Replicated, Role, health, nanos, rivals, survey};
+use crate::applier::erased::AnyMachine;
 use crate::config::Config;
 use crate::membership::is_address;
-use crate::node::NodeConfig;
 use crate::server::bond::DRAWN_DIGITS;
 use crate::server::client::Options;
 use crate::server::cluster::{ClusterClient, Failure};
+use crate::server::compiled::Boxed;
 use crate::server::env::{Env, Listener as _};
 use crate::server::files::{Folder, PeersFile};
 use crate::server::limits::Limits;
+use crate::server::listen_at;
 use crate::server::native::Native;
 use crate::server::network::{Standard, Tcp};
-use crate::server::probe::Card;
+use crate::server::probe::{Card, Sighting};
 use crate::server::responder::Responder;
-use crate::server::shared_node::SharedNode;
 use crate::server::status::Profile;
 use crate::server::stores::move_restored;
 use crate::server::tap::Tap;
 use crate::server::wire::{Introduction, MEMBERS_MAX};
-use crate::server::{Server, ServerConfig, listen_at};
 use crate::types::{BootNumber, ClusterId, NodeId};
 
 const JOIN_WITHIN: Duration = Duration::from_secs(30);
@@ -58,44 +59,9 @@ impl<M: Replicated> Builder<M> {
     /// # Errors
     /// See [`BuildError`].
     pub async fn start(self) -> Result<Raft<M>, BuildError> {
-        let Self { machine, tap, parts, mut settings } = self;
-        settings.check()?;
-        let Parts { place, network, mut log, mut snapshots, .. } = parts;
-        let (mut native, boot, file) = match place {
-            Place::Memory(disk) => (Native::in_memory(disk.clone()), disk.next_boot(), None),
-            Place::Folder(path) if path.as_os_str().is_empty() => {
-                return Err(BuildError::Settings("folder: found an empty path, expected the folder of this member".to_owned()));
-            }
-            Place::Folder(path) => {
-                check_finished(&path)?;
-                let folder = Folder::open(&path).map_err(|error| BuildError::Folder(error.to_string()))?;
-                let Folder { boot, files } = move_restored(folder, &mut log, &mut snapshots).await.map_err(BuildError::Folder)?;
-                let path = std::path::absolute(&path).unwrap_or(path);
-                (Native::new(files), boot, Some(PeersFile::open(&path).map_err(BuildError::Folder)?))
-            }
-        };
-        if let Some(store) = log {
-            native = native.with_log_store(store);
-        }
-        if let Some(store) = snapshots {
-            native = native.with_snapshot_store(store);
-        }
-        let network = network.unwrap_or_else(|| Arc::new(Tcp::default()));
-        #[cfg(feature = "tls")]
-        let network = match parts.tls {
-            Some(tls) if tls.role() != crate::server::network::Role::Member => {
-                let found = format!("tls: found a certificate of the {} {}, expected one of a member", tls.role(), tls.name());
-                return Err(BuildError::Settings(found));
-            }
-            Some(tls) => {
-                settings.is_loopback_only = false;
-                settings.name.get_or_insert_with(|| tls.name().to_owned());
-                tls.over(network)
-            }
-            None => network,
-        };
-        settings.may_be_expected &= !settings.listen.ends_with(":0");
-        start(Standard::new(native, network), boot, settings, file, machine, tap).await
+        let Self { machine, tap, launcher, parts, mut settings } = self;
+        let (env, boot, file) = parts.open(&mut settings).await?;
+        start(env, boot, settings, file, Hooks::of::<M>(&machine), launcher(machine, tap)).await.map(Untyped::typed)
     }
 
     /// Like [`Self::start`], in another environment, such as a simulator's. Its disk and its network take the place of the folder,
@@ -106,7 +72,75 @@ impl<M: Replicated> Builder<M> {
     pub async fn start_in<E: Env>(self, env: E, boot: BootNumber) -> Result<Raft<M, E>, BuildError> {
         let Self { machine, tap, settings, .. } = self;
         settings.check()?;
-        start(env, boot, settings, None, machine, tap).await
+        start(env, boot, settings, None, Hooks::of::<M>(&machine), launcher(machine, tap)).await.map(Untyped::typed)
+    }
+
+    /// Like [`Self::start_in`], but all state machines share one driver for each environment. That method cannot do so, because the
+    /// builder may hold a tap for its own type of state machine. This tap takes the place of that one.
+    #[doc(hidden)]
+    pub async fn start_erased_in<E: Env>(
+        self,
+        env: E,
+        boot: BootNumber,
+        tap: Box<dyn Tap<AnyMachine>>,
+    ) -> Result<Raft<M, E>, BuildError> {
+        let Self { machine, settings, .. } = self;
+        settings.check()?;
+        let hooks = Hooks::of::<M>(&machine);
+        start(env, boot, settings, None, hooks, launcher(AnyMachine::new(machine), Some(tap))).await.map(Untyped::typed)
+    }
+}
+
+/// An environment, the number of this start on its disk, and the file `peers` of a real folder.
+type Opened = (Standard, BootNumber, Option<PeersFile>);
+
+impl Parts {
+    /// Checks the settings, and makes the environment.
+    #[inline(never)]
+    fn open(self, settings: &mut Settings) -> Boxed<'_, Result<Opened, BuildError>> {
+        Box::pin(async move {
+            settings.check()?;
+            let Parts { place, network, mut log, mut snapshots, .. } = self;
+            let (mut native, boot, file) = match place {
+                Place::Memory(disk) => (Native::in_memory(disk.clone()), disk.next_boot(), None),
+                Place::Folder(path) if path.as_os_str().is_empty() => {
+                    return Err(BuildError::Settings(
+                        "folder: found an empty path, expected the folder of this member".to_owned(),
+                    ));
+                }
+                Place::Folder(path) => {
+                    check_finished(&path)?;
+                    let folder = Folder::open(&path).map_err(|error| BuildError::Folder(error.to_string()))?;
+                    let Folder { boot, files } =
+                        move_restored(folder, &mut log, &mut snapshots).await.map_err(BuildError::Folder)?;
+                    let path = std::path::absolute(&path).unwrap_or(path);
+                    (Native::new(files), boot, Some(PeersFile::open(&path).map_err(BuildError::Folder)?))
+                }
+            };
+            if let Some(store) = log {
+                native = native.with_log_store(store);
+            }
+            if let Some(store) = snapshots {
+                native = native.with_snapshot_store(store);
+            }
+            let network = network.unwrap_or_else(|| Arc::new(Tcp::default()));
+            #[cfg(feature = "tls")]
+            let network = match self.tls {
+                Some(tls) if tls.role() != crate::server::network::Role::Member => {
+                    let found =
+                        format!("tls: found a certificate of the {} {}, expected one of a member", tls.role(), tls.name());
+                    return Err(BuildError::Settings(found));
+                }
+                Some(tls) => {
+                    settings.is_loopback_only = false;
+                    settings.name.get_or_insert_with(|| tls.name().to_owned());
+                    tls.over(network)
+                }
+                None => network,
+            };
+            settings.may_be_expected &= !settings.listen.ends_with(":0");
+            Ok((Standard::new(native, network), boot, file))
+        })
     }
 }
 
@@ -282,112 +316,110 @@ fn join_within_ns(settings: &Settings) -> u64 {
     nanos(settings.join_within.unwrap_or(if settings.role == Role::Added { Duration::MAX } else { JOIN_WITHIN }))
 }
 
-async fn start<M: Replicated, E: Env>(
+#[inline(never)]
+fn start<E: Env>(
     env: E,
     boot: BootNumber,
     settings: Settings,
     file: Option<PeersFile>,
-    machine: M::Inner,
-    tap: Option<Box<dyn Tap<M::Inner>>>,
-) -> Result<Raft<M, E>, BuildError> {
-    let mut content = record::open(&env).await?;
-    let known = settings.record_of(&env, &mut content).await?;
-    let mut listener = listen_at(&env, &settings.listen).await?;
-    let told =
-        Introduction { start: Some(env.entropy()), list: Some(digest(settings.list.iter().cloned())), ..Introduction::default() };
-    let Outcome { record, address, seen, voters } =
-        prepare(&env, &settings, &mut listener, (known, &content), file.as_ref(), told.clone()).await?;
-    if content.is_adopted {
-        record.write(&env).await?;
-        record::note_joined(&env).await?;
-    }
+    hooks: Hooks<E>,
+    launcher: Launcher<E>,
+) -> Boxed<'static, Result<Untyped<E>, BuildError>> {
+    Box::pin(async move {
+        let mut content = record::open(&env).await?;
+        let known = settings.record_of(&env, &mut content).await?;
+        let mut listener = listen_at(&env, &settings.listen).await?;
+        let told = Introduction {
+            start: Some(env.entropy()),
+            list: Some(digest(settings.list.iter().cloned())),
+            ..Introduction::default()
+        };
+        let Outcome { record, address, seen, voters } =
+            prepare(&env, &settings, &mut listener, (known, &content), file.as_ref(), told.clone()).await?;
+        if content.is_adopted {
+            record.write(&env).await?;
+            record::note_joined(&env).await?;
+        }
 
-    let (raft, limits) = settings.for_engine(&record, !content.was_used);
-    let (id, hub, silence) =
-        (record.me.node, Arc::new(Hub::default()), Duration::from_nanos(raft.timing.election_timeout_max_ns));
-    let profile = Profile {
-        name: settings.name.clone(),
-        machine: Some(record.machine.clone()),
-        address: Some(address.clone()),
-        origin: record.origin,
-        list: told.list,
-        copy: Arc::default(),
-        start: told.start,
-        gate: Some(survey::gate::<M>(&machine, env.clone())),
-        has_slow_queries: !machine.is_quick(),
-        snapshots_in_proportion: !settings.has_own_schedule && (raft.snapshots.entries, raft.snapshots.bytes) == SNAPSHOT_AFTER,
-    };
-    let config = ServerConfig {
-        node: NodeConfig { raft, machine },
-        boot,
-        listen: settings.listen.clone(),
-        peers: record.peers.clone(),
-        limits,
-    };
-    let server = Server::boot(env.clone(), config, listener, profile, Box::new(Feeder::new(Arc::clone(&hub), id, tap)));
-    let shared = Arc::downgrade(&server.shared);
-    let options = Options { codec: limits.codec, ..Options::new(record.cluster, id, address.as_str()) };
-    let inner = Arc::new(Inner {
-        client: own_client(env.clone(), options, Weak::clone(&shared)),
-        last: Mutex::new((server.status(), server.stats())),
-        server: Mutex::new(Some(server)),
-        stopping: tokio::sync::Mutex::default(),
-        has_joined: AtomicBool::new(content.has_joined || content.is_adopted),
-        env: env.clone(),
-        #[cfg(feature = "metrics")]
-        apply_seconds: metrics::histogram!("squall_apply_seconds", "node" => id.to_string()),
-        shared,
-        hub,
-        id,
-        address,
-    });
-    if !inner.has_joined() {
-        record.peers.iter().for_each(|(node, address)| inner.client.know(*node, address));
-    }
-    let edited = file.iter().flat_map(|file| file.addresses().clone()).filter(|_| content.was_used);
-    edited.for_each(|(node, address)| inner.hear_address(node, &address));
-    let Settings { snapshot_interval, stops_when_removed, role, .. } = settings;
-    let upkeep = Upkeep { list: settings.list.clone(), file, snapshot_interval, stops_when_removed };
-    let (list, member) = (settings.list.clone(), Arc::clone(&inner));
-    let upkeep = async move {
-        tokio::join!(biased; upkeep.run(Arc::clone(&member)), health::watch(&member), rivals::watch(&member, &list));
-    };
-    let owner = Owner { upkeep: env.spawn(upkeep), inner: Arc::clone(&inner) };
-    let raft = Raft { client: inner.client.clone(), inner, _owner: Some(Arc::new(Mutex::new(owner))) };
+        let (raft, limits) = settings.for_engine(&record, !content.was_used);
+        let (id, hub, silence) =
+            (record.me.node, Arc::new(Hub::default()), Duration::from_nanos(raft.timing.election_timeout_max_ns));
+        let profile = Profile {
+            name: settings.name.clone(),
+            machine: Some(record.machine.clone()),
+            address: Some(address.clone()),
+            origin: record.origin,
+            list: told.list,
+            start: told.start,
+            gate: Some(survey::gate(&hooks, env.clone())),
+            snapshots_in_proportion: !settings.has_own_schedule
+                && (raft.snapshots.entries, raft.snapshots.bytes) == SNAPSHOT_AFTER,
+            ..Profile::default()
+        };
+        let peers = record.peers.clone();
+        let server = launcher(Launch { env: env.clone(), raft, boot, peers, limits, listener, profile, hub: Arc::clone(&hub) });
+        let shared = server.node();
+        let options = Options { codec: limits.codec, ..Options::new(record.cluster, id, address.as_str()) };
+        let inner = Arc::new(Inner {
+            client: own_client(env.clone(), options, Weak::clone(&shared)),
+            last: Mutex::new((server.status(), server.stats())),
+            server: Mutex::new(Some(server)),
+            stopping: tokio::sync::Mutex::default(),
+            has_joined: AtomicBool::new(content.has_joined || content.is_adopted),
+            env: env.clone(),
+            #[cfg(feature = "metrics")]
+            apply_seconds: metrics::histogram!("squall_apply_seconds", "node" => id.to_string()),
+            shared,
+            hooks,
+            hub,
+            id,
+            address,
+        });
+        if !inner.has_joined() {
+            record.peers.iter().for_each(|(node, address)| inner.client.know(*node, address));
+        }
+        let edited = file.iter().flat_map(|file| file.addresses().clone()).filter(|_| content.was_used);
+        edited.for_each(|(node, address)| inner.hear_address(node, &address));
+        let Settings { snapshot_interval, stops_when_removed, role, .. } = settings;
+        let upkeep = Upkeep { list: settings.list.clone(), file, snapshot_interval, stops_when_removed };
+        let (list, member) = (settings.list.clone(), Arc::clone(&inner));
+        let upkeep = async move {
+            tokio::join!(biased; upkeep.run(Arc::clone(&member)), health::watch(&member), rivals::watch(&member, &list));
+        };
+        let owner = Owner { upkeep: env.spawn(upkeep), inner: Arc::clone(&inner) };
+        let raft = Untyped { client: inner.client.clone(), inner, _owner: Some(Arc::new(Mutex::new(owner))) };
+        let join = Join { list: &settings.list, role, voters, within_ns: join_within_ns(&settings), silence };
+        take_part(&raft, &seen, join).await?;
+        tracing::info!(target: "squall", node = id.0, "serves cluster {} at {}", record.cluster, raft.inner.address);
+        Ok(raft)
+    })
+}
 
+/// Makes a node whose server has booted a working member.
+async fn take_part<E: Env>(raft: &Untyped<E>, seen: &[Sighting], join: Join<'_>) -> Result<(), BuildError> {
     // This waits until the disk is read, and decodes the state.
-    match raft.within(Duration::MAX).read_with(Consistency::Local, |_| ()).await {
+    match raft.within(Duration::MAX).wait_for_state(Consistency::Local).await {
         Err(Failure::Halted(halted)) => return Err(BuildError::Halted(halted)),
         Err(Failure::Removed) => return Err(BuildError::Removed),
-        _ => raft.client.follow(&raft.status()),
+        _ => raft.client.follow(&raft.inner.status()),
     }
-    let status = raft.status();
-    if let Some(objection) = rivals::objection(&status, &seen) {
+    let status = raft.inner.status();
+    if let Some(objection) = rivals::objection(&status, seen) {
         drop(raft.shutdown().await);
         return Err(BuildError::Contradiction(objection));
     }
-    rivals::members_among(&status, &seen).for_each(|(node, address)| raft.inner.hear_address(node, address));
-    let beside = Raft { _owner: None, ..raft.clone() };
-    survey::begin(beside.clone()).await;
+    rivals::members_among(&status, seen).for_each(|(node, address)| raft.inner.hear_address(node, address));
+    survey::begin(Arc::clone(&raft.inner)).await;
     if !raft.inner.has_joined() {
-        raft.join(Join { list: &settings.list, role, voters, within_ns: join_within_ns(&settings), silence }).await?;
-        record::note_joined(&env).await?;
+        raft.join(join).await?;
+        record::note_joined(&raft.inner.env).await?;
         raft.inner.has_joined.store(true, Ordering::Release);
     }
-    env.spawn(health::tend(beside));
-    tracing::info!(target: "squall", node = id.0, "serves cluster {} at {}", record.cluster, raft.address());
-    Ok(raft)
+    raft.inner.env.spawn(health::tend(Untyped { _owner: None, ..raft.clone() }));
+    Ok(())
 }
 
 /// A client that reaches its own member by a call. It must not keep the state machine from being dropped at a shutdown.
-fn own_client<S: StateMachine + Send + 'static, E: Env>(
-    env: E,
-    options: Options,
-    shared: Weak<SharedNode<S, E>>,
-) -> ClusterClient<E> {
-    let call = move |request| {
-        let shared = shared.upgrade()?;
-        Some(Box::pin(async move { shared.call(request).await }) as _)
-    };
-    ClusterClient::within_member(env, options, Box::new(call))
+fn own_client<E: Env>(env: E, options: Options, shared: Weak<dyn AnyNode>) -> ClusterClient<E> {
+    ClusterClient::within_member(env, options, Box::new(move |request| Some(shared.upgrade()?.call(request))))
 }

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Inner, Replicated, nanos};
+use super::{Inner, nanos};
 use crate::membership::Change;
 use crate::node::request::Request;
 use crate::server::bond::are_kin;
@@ -40,13 +40,13 @@ pub(super) struct Upkeep {
 
 impl Upkeep {
     /// Works until the task is aborted.
-    pub async fn run<M: Replicated, E: Env>(mut self, inner: Arc<Inner<M, E>>) {
+    pub async fn run<E: Env>(mut self, inner: Arc<Inner<E>>) {
         let file = self.file.take();
         tokio::join!(biased; self.follow(&inner), self.keep_in_touch(&inner), keep_file(&inner, file), self.take_snapshots(&inner));
     }
 
     /// Tells the member's own client the members, and notices a removal.
-    async fn follow<M: Replicated, E: Env>(&self, inner: &Inner<M, E>) {
+    async fn follow<E: Env>(&self, inner: &Inner<E>) {
         loop {
             let status = inner.status();
             if status.halted.is_some() {
@@ -63,7 +63,7 @@ impl Upkeep {
         }
     }
 
-    async fn keep_in_touch<M: Replicated, E: Env>(&self, inner: &Inner<M, E>) {
+    async fn keep_in_touch<E: Env>(&self, inner: &Inner<E>) {
         loop {
             let status = inner.status();
             if status.role.is_none() {
@@ -81,7 +81,7 @@ impl Upkeep {
     }
 
     /// Asks the list and the known members where the others are, and whether this one is still a member.
-    async fn look_for_members<M: Replicated, E: Env>(&self, inner: &Inner<M, E>, own: &Status) {
+    async fn look_for_members<E: Env>(&self, inner: &Inner<E>, own: &Status) {
         let known = own.members.iter().filter_map(|member| member.address.as_ref());
         let addresses = BTreeSet::from_iter(self.list.iter().chain(known).filter(|address| **address != inner.address));
         let seen = probe::survey(&inner.env, &Vec::from_iter(addresses.into_iter().cloned()), &Question::for_status()).await;
@@ -101,7 +101,7 @@ impl Upkeep {
     }
 
     /// Each pause is drawn between the interval and twice that, so that the members take their snapshots at different times.
-    async fn take_snapshots<M: Replicated, E: Env>(&self, inner: &Inner<M, E>) {
+    async fn take_snapshots<E: Env>(&self, inner: &Inner<E>) {
         let Some(interval_ns) = self.snapshot_interval.map(nanos) else { return };
         loop {
             inner.pause(interval_ns.saturating_add(inner.env.entropy() % interval_ns.max(1))).await;
@@ -114,7 +114,7 @@ impl Upkeep {
 }
 
 /// Keeps the file `peers` up to date, and takes over an operator's edits. It has its own thread, because the disk may stall.
-async fn keep_file<M: Replicated, E: Env>(inner: &Inner<M, E>, file: Option<PeersFile>) {
+async fn keep_file<E: Env>(inner: &Inner<E>, file: Option<PeersFile>) {
     let (Some(mut file), thread) = (file, WorkThread::default()) else { return };
     while inner.hub.until(|view| view.is_running.then_some(())).await.is_ok() {
         let status = inner.status();

@@ -79,7 +79,7 @@ pub struct LogBatch {
 
 impl LogBatch {
     /// The first batch of a log that begins after a snapshot.
-    #[cfg(feature = "server")]
+    #[cfg(feature = "driver")]
     pub(crate) fn after_snapshot(owner: super::Identity, header: &super::snapshot::SnapshotHeader) -> Self {
         let (purged, snapshot) = (header.last, header.encode().into());
         let hard_state = crate::entry::HardState { term: purged.term.next(), vote: None };

@@ -117,7 +117,7 @@ async fn serve(at: usize, list: Vec<String>, machine: Machine, told: Arc<Mutex<T
         (config.snapshots.trailing_entries, config.log.segment_bytes, config.log.zero_ahead_bytes) = (4, 16 << 10, 0);
     });
     let boot = lock(&machine.hardware).boot;
-    let raft = match builder.tap(scenarios::Watcher(at, Arc::clone(&told))).start_in(machine.clone(), boot).await {
+    let raft = match builder.start_erased_in(machine.clone(), boot, Box::new(scenarios::Watcher(at, Arc::clone(&told)))).await {
         Ok(raft) => raft.within(Duration::from_secs(2)),
         Err(BuildError::Join(_)) => return machine.crashed.notify_one(),
         Err(BuildError::Removed) => return join_anew(at, &machine, &told),

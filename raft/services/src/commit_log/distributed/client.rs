@@ -14,6 +14,7 @@ use squall_raft::{ClusterClient, NodeId, Raft};
 use super::command::check_batch;
 use super::{Answer, Command, CommitLog, Consumer, Error, Usage};
 use crate::commit_log::Record;
+use crate::compiled::Boxed;
 use crate::link::{Link, other_answer};
 
 /// A client of the distributed log. Clones are cheap, and share their connections.
@@ -137,21 +138,29 @@ impl<E: Env> DistributedLog<E> {
     }
 
     /// The page in a member's answer. A record never changes, so any other member may stand in for one with a damaged disk.
-    pub(super) async fn page_of(&self, from: u64, records_max: usize, mut answer: Result<Answer, Error>) -> Result<Page, Error> {
-        if matches!(answer, Err(Error::Unreadable(_))) {
-            for (id, address, status) in self.cluster().statuses().await {
-                let Ok(status) = status else { continue };
-                let member = ClusterClient::new(self.cluster().env().clone(), status.cluster, &[(id, address)].into());
-                if let Ok(done) = member.read_local::<CommitLog>(Command::Read { from, records_max }).await
-                    && matches!(&done.answer, Ok(Answer::Records(records, _)) if !records.is_empty())
-                {
-                    answer = done.answer;
-                    break;
+    #[inline(never)]
+    pub(super) fn page_of(
+        &self,
+        from: u64,
+        records_max: usize,
+        mut answer: Result<Answer, Error>,
+    ) -> Boxed<'_, Result<Page, Error>> {
+        Box::pin(async move {
+            if matches!(answer, Err(Error::Unreadable(_))) {
+                for (id, address, status) in self.cluster().statuses().await {
+                    let Ok(status) = status else { continue };
+                    let member = ClusterClient::new(self.cluster().env().clone(), status.cluster, &[(id, address)].into());
+                    if let Ok(done) = member.read_local::<CommitLog>(Command::Read { from, records_max }).await
+                        && matches!(&done.answer, Ok(Answer::Records(records, _)) if !records.is_empty())
+                    {
+                        answer = done.answer;
+                        break;
+                    }
                 }
             }
-        }
-        let Answer::Records(records, all) = answer? else { return Err(other_answer()) };
-        Ok((records.into_iter().zip(from..).map(|(payload, offset)| Record { offset, payload, tag: None }).collect(), all))
+            let Answer::Records(records, all) = answer? else { return Err(other_answer()) };
+            Ok((records.into_iter().zip(from..).map(|(payload, offset)| Record { offset, payload, tag: None }).collect(), all))
+        })
     }
 }
 

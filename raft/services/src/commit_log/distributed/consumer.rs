@@ -54,6 +54,7 @@ impl<E: Env> Consumer<E> {
         poll_fn(|context| self.poll_record(context)).await
     }
 
+    #[inline(never)]
     fn poll_record(&mut self, context: &mut Context<'_>) -> Poll<Result<Record, Error>> {
         loop {
             if let Some(record) = self.page.next() {

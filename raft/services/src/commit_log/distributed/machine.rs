@@ -20,6 +20,7 @@ use squall_raft::{BuildError, Failure, Raft, StateMachine};
 use super::command::{check_batch, stamped, unstamped};
 use super::generations::{Generations, Pin, Prefixed};
 use super::{Answer, Command, Error, RECORD_BYTES_MAX, Usage};
+use crate::commit_log::crc32c;
 use crate::commit_log::local::open_twice;
 use crate::commit_log::{Damage, DamageKind, Log, LogError, LogOptions};
 use crate::{lock, mutants};
@@ -240,7 +241,7 @@ impl StateMachine for CommitLog {
         if self.failure().is_some() {
             return Bytes::new();
         }
-        self.head.digest = self.head.digest.rotate_left(23).wrapping_add(crc_fast::crc32_iscsi(command).into());
+        self.head.digest = self.head.digest.rotate_left(23).wrapping_add(crc32c(command).into());
         let answer = unstamped(command, "a command").and_then(|command| self.carry_out(command).map_err(|error| explain(&error)));
         answer.map(|answer| stamped(&answer)).map_err(|why| self.fail(why)).unwrap_or_default()
     }

@@ -6,6 +6,7 @@ use bytes::{Buf as _, BufMut as _, Bytes};
 use squall_raft::process::FileName;
 
 use super::LogError;
+use crate::commit_log::crc32c;
 
 const VERSION: u32 = 1;
 
@@ -151,7 +152,7 @@ pub(super) fn is_record(frame: &[u8], log: u64, offset: u64) -> bool {
 #[expect(clippy::cast_possible_truncation, reason = "both halves are folded into one")]
 fn checksum(bytes: &[u8], log: u64, offset: u64) -> u32 {
     let place = log.wrapping_add(offset);
-    crc_fast::crc32_iscsi(bytes) ^ place as u32 ^ (place >> 32) as u32
+    crc32c(bytes) ^ place as u32 ^ (place >> 32) as u32
 }
 
 /// Makes a block: magic, version, the length of the block, some words, other bytes, and a checksum of all that.
@@ -161,7 +162,7 @@ pub(crate) fn seal<const N: usize>(magic: &[u8; 8], words: [u64; N], rest: &[u8]
     out.put_u32_le(u32::try_from(20 + 8 * N + rest.len()).expect("a block is far below 4 GiB"));
     words.into_iter().for_each(|word| out.put_u64_le(word));
     out.extend_from_slice(rest);
-    out.put_u32_le(crc_fast::crc32_iscsi(&out));
+    out.put_u32_le(crc32c(&out));
     out
 }
 
@@ -170,7 +171,7 @@ fn envelope<'a>(magic: &[u8; 8], bytes: &'a [u8]) -> Option<(u32, &'a [u8])> {
     let mut head = bytes.strip_prefix(magic)?;
     let (version, len) = (head.try_get_u32_le().ok()?, head.try_get_u32_le().ok()?);
     let (block, found) = bytes.get(..len as usize)?.split_last_chunk()?;
-    (crc_fast::crc32_iscsi(block) == u32::from_le_bytes(*found)).then_some((version, block.get(16..)?))
+    (crc32c(block) == u32::from_le_bytes(*found)).then_some((version, block.get(16..)?))
 }
 
 /// Refuses a whole block of another version, which must not be taken for a damaged one.

@@ -15,6 +15,7 @@ use super::tasks::Shared;
 use super::{Owner, Replicator, ReplicatorError, check_name};
 use crate::commit_log::local::open_folder;
 use crate::commit_log::{Log, LogOptions};
+use crate::compiled::Boxed;
 
 /// The settings of a [`Replicator`].
 #[must_use = "a builder does nothing until it is started"]
@@ -68,43 +69,50 @@ impl ReplicatorBuilder {
     /// # Errors
     /// If a setting is wrong, the address is in use, or the log cannot be opened.
     pub async fn start(self) -> Result<Replicator, ReplicatorError> {
-        let Self { folder, name, listen, mut options, network, disk } = self;
-        check_name(&name)?;
-        let is_loopback_only = network.is_none();
-        let env = Standard::new(Native::without_disk(), network.unwrap_or_else(|| Arc::new(Tcp::default())));
-        let listener = match listen {
-            Some(at) => {
-                Some(env.listen(&at).await.map_err(|why| ReplicatorError::Settings(format!("cannot listen at {at:?}: {why}")))?)
-            }
-            None => None,
-        };
-        let address = listener.as_ref().map(|listener| listener.address());
-        let bound = address.as_ref().and_then(|address| address.parse::<SocketAddr>().ok());
-        if let Some(bound) = bound.filter(|bound| is_loopback_only && !bound.ip().is_loopback()) {
-            return Err(ReplicatorError::Settings(format!(
-                "listen: found {bound}, where anybody could read the records; expected a loopback address, a `network` with TLS, \
-                 or `trust_the_network`"
-            )));
-        }
+        self.open().await
+    }
 
-        let (own_name, origin, (sender, opened)) = (name.clone(), env.entropy(), oneshot::channel());
-        let open = move || {
-            let disk = match disk {
-                Some(disk) => disk,
-                None => Box::new(open_folder(&folder, &mut options)?),
+    #[inline(never)]
+    fn open(self) -> Boxed<'static, Result<Replicator, ReplicatorError>> {
+        Box::pin(async move {
+            let Self { folder, name, listen, mut options, network, disk } = self;
+            check_name(&name)?;
+            let is_loopback_only = network.is_none();
+            let env = Standard::new(Native::without_disk(), network.unwrap_or_else(|| Arc::new(Tcp::default())));
+            let listener = match listen {
+                Some(at) => Some(
+                    env.listen(&at).await.map_err(|why| ReplicatorError::Settings(format!("cannot listen at {at:?}: {why}")))?,
+                ),
+                None => None,
             };
-            Ledger::open(Log::open_on(AnyDisk(disk), options)?, &own_name, origin)
-        };
-        env.work(0..0, move || drop(sender.send(open())));
-        let ledger = opened.await.or(Err(ReplicatorError::Closed))??;
+            let address = listener.as_ref().map(|listener| listener.address());
+            let bound = address.as_ref().and_then(|address| address.parse::<SocketAddr>().ok());
+            if let Some(bound) = bound.filter(|bound| is_loopback_only && !bound.ip().is_loopback()) {
+                return Err(ReplicatorError::Settings(format!(
+                    "listen: found {bound}, where anybody could read the records; expected a loopback address, a `network` with TLS, \
+                     or `trust_the_network`"
+                )));
+            }
 
-        let (sources, durable) = (ledger.sources().clone(), watch::Sender::new(Some(ledger.log.durable())));
-        let shared = Arc::new(Shared { env, name, ledger: Mutex::new(Some(ledger)), durable, following: Mutex::default() });
-        sources.iter().for_each(|(name, source)| shared.begin_following(name, &source.address));
-        let listening = watch::Sender::new(());
-        if let Some(listener) = listener {
-            shared.spawn(Arc::clone(&shared).listen((listener, listening.subscribe())));
-        }
-        Ok(Replicator(Arc::new(Owner { shared, address, listening })))
+            let (own_name, origin, (sender, opened)) = (name.clone(), env.entropy(), oneshot::channel());
+            let open = move || {
+                let disk = match disk {
+                    Some(disk) => disk,
+                    None => Box::new(open_folder(&folder, &mut options)?),
+                };
+                Ledger::open(Log::open_on(AnyDisk(disk), options)?, &own_name, origin)
+            };
+            env.work(0..0, move || drop(sender.send(open())));
+            let ledger = opened.await.or(Err(ReplicatorError::Closed))??;
+
+            let (sources, durable) = (ledger.sources().clone(), watch::Sender::new(Some(ledger.log.durable())));
+            let shared = Arc::new(Shared { env, name, ledger: Mutex::new(Some(ledger)), durable, following: Mutex::default() });
+            sources.iter().for_each(|(name, source)| shared.begin_following(name, &source.address));
+            let listening = watch::Sender::new(());
+            if let Some(listener) = listener {
+                shared.spawn(Arc::clone(&shared).listen((listener, listening.subscribe())));
+            }
+            Ok(Replicator(Arc::new(Owner { shared, address, listening })))
+        })
     }
 }

@@ -12,7 +12,8 @@ use super::read::{Guess, Limits, read, read_first};
 use super::{Format, decode, encode_as};
 
 /// A variant `V4` or `V6` is nearly always an address. A bare list of small numbers may be anything, so it is tried last.
-const GUESSES: [&[Guess]; 2] = [
+/// It is a static, because the functions in a constant would be generated in each crate that uses it.
+static GUESSES: [&[Guess]; 2] = [
     &[text::<IpAddr>, text::<SocketAddr>],
     &[text::<IpAddr>, text::<SocketAddr>, text::<Ipv4Addr>, text::<Ipv6Addr>, text::<SocketAddrV4>, text::<SocketAddrV6>],
 ];

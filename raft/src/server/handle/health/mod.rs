@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use self::lag::{Lag, Position};
 pub(super) use self::tending::tend;
-use super::{Inner, Replicated};
+use super::Inner;
 use crate::node::{UnderWay, Work};
 use crate::server::env::Env;
 use crate::status::{Breaker, Kind, ProblemKind, Status};
@@ -23,13 +23,13 @@ const ROUND_NS: u64 = 1_000_000_000;
 const STARTING_NS: u64 = 100_000_000;
 
 /// Looks at the member and reports its figures, until it has ended.
-pub(super) async fn watch<M: Replicated, E: Env>(inner: &Inner<M, E>) {
+pub(super) async fn watch<E: Env>(inner: &Inner<E>) {
     let mut lags = Lags::default();
     #[cfg(feature = "metrics")]
     let mut figures = super::metrics::Figures::default();
     loop {
         note(inner, ProblemKind::Certificate, inner.env.certificate_problem().await);
-        let snapshots = inner.running().map(|shared| shared.look(|node| node.snapshots_under_way())).ok();
+        let snapshots = inner.running().map(|shared| shared.snapshots_under_way()).ok();
         let status = inner.status();
         note(inner, ProblemKind::Lagging, lags.look(&status, snapshots.as_deref().unwrap_or_default()));
         #[cfg(feature = "metrics")]
@@ -42,7 +42,7 @@ pub(super) async fn watch<M: Replicated, E: Env>(inner: &Inner<M, E>) {
     }
 }
 
-fn note<M: Replicated, E: Env>(inner: &Inner<M, E>, kind: ProblemKind, text: Option<String>) {
+fn note<E: Env>(inner: &Inner<E>, kind: ProblemKind, text: Option<String>) {
     if let Some(shared) = inner.shared.upgrade() {
         shared.note_problem(kind, text);
     }

@@ -1,4 +1,4 @@
-//! Runs [`Replicated::tend`], and begins it again after a panic.
+//! Runs [`Machine::tend`](crate::Machine::tend), and begins it again after a panic.
 //!
 //! `tend` changes the state only by commands, so its panic damages nothing, and the member does not halt.
 
@@ -8,7 +8,7 @@ use std::pin::pin;
 
 use super::note;
 use crate::server::env::Env;
-use crate::server::handle::{Raft, Replicated};
+use crate::server::handle::Untyped;
 use crate::status::ProblemKind;
 use crate::store::log_store::without_panic;
 
@@ -21,7 +21,7 @@ const PAUSE_MAX_NS: u64 = 60 * SECOND_NS;
 const PROOF_NS: u64 = 10 * SECOND_NS;
 
 /// Works until `tend` returns or the member ends.
-pub(in crate::server::handle) async fn tend<M: Replicated, E: Env>(raft: Raft<M, E>) {
+pub(in crate::server::handle) async fn tend<E: Env>(raft: Untyped<E>) {
     tokio::select! {
         biased;
         _ = raft.inner.hub.until(|_| None::<()>) => {}
@@ -29,8 +29,8 @@ pub(in crate::server::handle) async fn tend<M: Replicated, E: Env>(raft: Raft<M,
     }
 }
 
-async fn until_it_returns<M: Replicated, E: Env>(raft: &Raft<M, E>) {
-    let (inner, env, mut pause_ns) = (&*raft.inner, raft.env(), SECOND_NS);
+async fn until_it_returns<E: Env>(raft: &Untyped<E>) {
+    let (inner, env, mut pause_ns) = (&*raft.inner, &raft.inner.env, SECOND_NS);
     let mut began = env.now();
     let mut ended = run(raft).await;
     while let Err(panic) = ended {
@@ -55,7 +55,7 @@ async fn until_it_returns<M: Replicated, E: Env>(raft: &Raft<M, E>) {
 }
 
 /// One run of `tend`. The error has the words of its panic.
-async fn run<M: Replicated, E: Env>(raft: &Raft<M, E>) -> io::Result<()> {
-    let mut work = pin!(without_panic(|| M::tend(raft.clone()))?);
+async fn run<E: Env>(raft: &Untyped<E>) -> io::Result<()> {
+    let mut work = without_panic(|| (raft.inner.hooks.tend)(raft.clone()))?;
     poll_fn(|context| without_panic(|| work.as_mut().poll(context))?.map(Ok)).await
 }

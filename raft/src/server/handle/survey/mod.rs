@@ -21,7 +21,8 @@ pub(super) use self::levels::Level;
 use self::levels::{agree, obstacles};
 use self::peers::Peers;
 use self::states::{Findings, Planner};
-use super::{Inner, Raft, Replicated};
+use super::driver::Read;
+use super::untyped::{Hooks, Inner};
 use crate::node::request::{Reply, Request};
 use crate::observation::Observation;
 use crate::process::{DiskOp, DiskReply};
@@ -46,8 +47,8 @@ const RETRY_NS: u64 = 5_000_000_000;
 const PLACE: (&str, u64) = (super::record::JOINED, 4);
 
 /// The gate of a member. It lets only the first level pass until the survey knows better.
-pub(super) fn gate<M: Replicated>(machine: &M::Inner, env: impl Env) -> Arc<dyn Gate> {
-    let Some(board) = M::surveyed(machine).map(Surveyed::board) else { return Arc::new(M::can_read as fn(&[u8]) -> bool) };
+pub(super) fn gate<E: Env>(hooks: &Hooks<E>, env: E) -> Arc<dyn Gate> {
+    let Some(board) = &hooks.board else { return Arc::new(hooks.can_read) };
     lock(&board.facts).agreed = Some(board.used());
     board.clock.get_or_init(|| Box::new(move || env.now()));
     board.doubt_members();
@@ -55,9 +56,8 @@ pub(super) fn gate<M: Replicated>(machine: &M::Inner, env: impl Env) -> Arc<dyn 
 }
 
 /// Begins the survey of a member that has read its disk. The survey ends with the member.
-pub(super) async fn begin<M: Replicated, E: Env>(Raft { inner, .. }: Raft<M, E>) {
-    let Ok(shared) = inner.running() else { return };
-    let Some(board) = shared.look(|node| M::surveyed(node.first_machine()).map(Surveyed::board).cloned()) else { return };
+pub(super) async fn begin<E: Env>(inner: Arc<Inner<E>>) {
+    let (Ok(_), Some(board)) = (inner.running(), inner.hooks.board.clone()) else { return };
     let env = inner.env.clone();
     let stored = match env.disk(DiskOp::Read { file: PLACE.0.into(), offset: PLACE.1, len: Level::BYTES }).await {
         Ok(DiskReply::Bytes(bytes)) => Level::decode(&bytes),
@@ -78,14 +78,14 @@ pub(super) async fn begin<M: Replicated, E: Env>(Raft { inner, .. }: Raft<M, E>)
 }
 
 /// Each of its loops may wait for something else: a peer, the disk, or the state machine.
-struct Survey<M: Replicated, E: Env> {
-    inner: Arc<Inner<M, E>>,
+struct Survey<E: Env> {
+    inner: Arc<Inner<E>>,
     board: Arc<Board>,
     /// The answers of the last round.
     heard: Mutex<Vec<Status>>,
 }
 
-impl<M: Replicated, E: Env> Survey<M, E> {
+impl<E: Env> Survey<E> {
     fn note(&self, kind: ProblemKind, text: Option<String>) {
         if let Ok(shared) = self.inner.running() {
             shared.note_problem(kind, text);
@@ -156,8 +156,8 @@ impl<M: Replicated, E: Env> Survey<M, E> {
     /// Takes the sample of an idle member. A busy one takes it before its next command.
     async fn sample_now(&self, at: LogIndex) {
         let Ok(shared) = self.inner.running() else { return };
-        let (_turn, applied) = (shared.turn().await, Arc::clone(&shared.applied));
-        let sample = move |inner: &M::Inner| M::surveyed(inner).into_iter().for_each(|typed| typed.sample(at, applied.index()));
+        let (_turn, applied, surveyed) = (shared.turn().await, shared.applied(), self.inner.hooks.surveyed);
+        let sample: Read = Box::new(move |machine| surveyed(machine).map(|typed| typed.sample(at, applied.index())).and(None));
         if let Ok(lent) = shared.read_beside(sample) {
             drop(lent.await);
         }
@@ -184,8 +184,7 @@ impl<M: Replicated, E: Env> Survey<M, E> {
         let before = std::mem::replace(&mut lock(&self.board.facts).differing, findings.differing());
         shared.note_problem(ProblemKind::Diverged, findings.problem());
         for (member, index) in findings.differing().into_iter().filter(|(member, _)| !before.contains_key(member)) {
-            let alarm = crate::process::Effect::Observe(Observation::ReplicasDiffer { member, index });
-            shared.state().tap.effect(shared.env.now(), &alarm);
+            shared.observe(Observation::ReplicasDiffer { member, index });
         }
     }
 
@@ -200,7 +199,7 @@ impl<M: Replicated, E: Env> Survey<M, E> {
                 continue;
             }
             let (began, Ok(shared)) = (inner.env.now(), inner.running()) else { return };
-            if let Reply::NothingNew { .. } = shared.call(Request::Snapshot).await {
+            if let Reply::NothingNew { .. } = Arc::clone(&shared).call(Request::Snapshot).await {
                 shared.note_problem(ProblemKind::Snapshot, None);
             }
             drop(shared);

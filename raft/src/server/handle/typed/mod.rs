@@ -33,12 +33,14 @@ use crate::types::LogIndex;
 /// Commands wait for the fingerprint of a state with so many pieces. That also covers data that the pieces lack by mistake.
 const FEW_PIECES: usize = 64;
 
+// `#[inline(never)]` lets other crates reuse the code of the crate that defines the state machine.
 impl<M: Machine> Replicated for M {
     type Command = M::Command;
     type Answer = M::Answer;
     type State = M;
     type Inner = Typed<M>;
 
+    #[inline(never)]
     fn encode(command: M::Command) -> Result<Bytes, Failure> {
         let bytes = encode(&command, stamp(Typed::<M>::name(), M::version_of(&command)));
         bytes.map(Bytes::from).map_err(|why| Failure::Invalid(format!("the command cannot be encoded: {why}")))
@@ -48,10 +50,12 @@ impl<M: Machine> Replicated for M {
         read_command::<M>(command).is_ok()
     }
 
+    #[inline(never)]
     fn decode(answer: Bytes) -> Result<M::Answer, String> {
         read_answer::<M>(&answer)
     }
 
+    #[inline(never)]
     fn why_unreadable(command: &[u8]) -> Option<String> {
         read_command::<M>(command).err()
     }
@@ -127,6 +131,7 @@ impl<M: Machine> Clone for Typed<M> {
 }
 
 impl<M: Machine> Default for Typed<M> {
+    #[inline(never)]
     fn default() -> Self {
         let level_of = |command: &[u8]| read_command::<M>(command).ok().map(|(_, level)| level);
         let board = Arc::new(Board::new(M::VERSION, level_of, to_first_format::<M>));
@@ -179,6 +184,7 @@ impl<M: Machine> Typed<M> {
     }
 
     /// The state, which is decoded first if it comes from a snapshot. `None` after a failure.
+    #[inline(never)]
     fn state(&self) -> Option<&M> {
         let replaced = std::mem::take(&mut *lock(&self.shared.replaced));
         if !replaced.is_empty() {

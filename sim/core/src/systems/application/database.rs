@@ -7,10 +7,10 @@ use std::cell::OnceCell;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use squall_raft::Applying;
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::applier::snapshot::{Part, RestoreError};
+use squall_raft::{Applying, StateMachine};
 
-use super::replica::Erased;
 use super::typed::Code;
 use crate::disk::Volume;
 
@@ -20,7 +20,7 @@ pub(super) struct Database {
     image: Volume,
     calls: Vec<Call>,
     /// The state machine and its files. Most copies are never used, so it is opened at the first use.
-    opened: OnceCell<(Box<dyn Erased>, Volume)>,
+    opened: OnceCell<(AnyMachine, Volume)>,
 }
 
 /// A call that changes a state machine, or makes another one of it.
@@ -38,7 +38,7 @@ impl Database {
         Self { code, image, calls: Vec::new(), opened: OnceCell::new() }
     }
 
-    fn opened(&self) -> &(Box<dyn Erased>, Volume) {
+    fn opened(&self) -> &(AnyMachine, Volume) {
         self.opened.get_or_init(|| {
             let volume = self.image.after_kill();
             let mut machine = self.code.replica(volume.clone());
@@ -55,25 +55,42 @@ impl Database {
         })
     }
 
-    fn machine(&self) -> &dyn Erased {
-        &*self.opened().0
+    fn machine(&self) -> &AnyMachine {
+        &self.opened().0
     }
 
     /// Notes a call, and returns the state machine that must carry it out.
-    fn change(&mut self, call: Call) -> &mut dyn Erased {
+    fn change(&mut self, call: Call) -> &mut AnyMachine {
         self.opened();
         self.calls.push(call);
-        &mut *self.opened.get_mut().expect("it was just opened").0
+        &mut self.opened.get_mut().expect("it was just opened").0
     }
 
     /// Another state machine on the same files, which a call has made.
-    fn beside(&self, call: Call, machine: Box<dyn Erased>) -> Box<dyn Erased> {
+    fn beside(&self, call: Call, machine: AnyMachine) -> Self {
         let (calls, opened) = ([&self.calls[..], &[call]].concat(), (machine, self.opened().1.clone()).into());
-        Box::new(Self { calls, opened, ..Self::on(Arc::clone(&self.code), self.image.clone()) })
+        Self { calls, opened, ..Self::on(Arc::clone(&self.code), self.image.clone()) }
+    }
+
+    /// As [`Subject::after_crash`](crate::Subject::after_crash).
+    pub fn after_crash(&self) -> Option<AnyMachine> {
+        self.persisted()?;
+        let image = self.opened().1.after_power_loss(self.digest() ^ self.calls.len() as u64);
+        Some(AnyMachine::new(Self::on(Arc::clone(&self.code), image)))
     }
 }
 
-impl Erased for Database {
+impl Clone for Database {
+    fn clone(&self) -> Self {
+        Self { calls: self.calls.clone(), ..Self::on(Arc::clone(&self.code), self.image.clone()) }
+    }
+}
+
+impl StateMachine for Database {
+    fn apply(&mut self, command: &[u8]) -> Bytes {
+        self.apply_at(&Applying::default(), command)
+    }
+
     fn apply_at(&mut self, at: &Applying, command: &[u8]) -> Bytes {
         self.change(Call::Apply(*at, Bytes::copy_from_slice(command))).apply_at(at, command)
     }
@@ -114,21 +131,11 @@ impl Erased for Database {
         self.machine().wants_snapshot()
     }
 
-    fn copy(&self) -> Box<dyn Erased> {
-        Box::new(Self { calls: self.calls.clone(), ..Self::on(Arc::clone(&self.code), self.image.clone()) })
-    }
-
-    fn view(&self) -> Box<dyn Erased> {
+    fn view(&self) -> Self {
         self.beside(Call::View, self.machine().view())
     }
 
-    fn fresh(&self) -> Box<dyn Erased> {
+    fn fresh(&self) -> Self {
         self.beside(Call::Fresh, self.machine().fresh())
-    }
-
-    fn after_crash(&self) -> Option<Box<dyn Erased>> {
-        self.persisted()?;
-        let image = self.opened().1.after_power_loss(self.digest() ^ self.calls.len() as u64);
-        Some(Box::new(Self::on(Arc::clone(&self.code), image)))
     }
 }

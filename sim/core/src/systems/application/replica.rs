@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use squall_raft::Applying;
 use squall_raft::applier::StateMachine;
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::applier::snapshot::{Part, RestoreError};
 
 use super::typed::place;
@@ -13,92 +14,16 @@ use crate::systems::guard::Guard;
 
 const MILLION: u64 = 1_000_000;
 
-/// The methods of a [`StateMachine`] as a trait object.
-pub trait Erased: Send {
-    fn apply_at(&mut self, at: &Applying, command: &[u8]) -> Bytes;
-    fn query(&self, query: &[u8]) -> Bytes;
-    fn failure(&self) -> Option<&str>;
-    fn digest(&self) -> u64;
-    fn save(&self, from: Option<&[u8]>) -> Option<Part>;
-    fn restore(&mut self, part: &[u8]) -> Result<(), RestoreError>;
-    fn persist(&mut self, note: &dyn Fn() -> Vec<u8>);
-    fn persisted(&self) -> Option<Bytes>;
-    fn has_light_snapshots(&self) -> bool;
-    fn wants_snapshot(&self) -> bool;
-    fn copy(&self) -> Box<dyn Erased>;
-    fn view(&self) -> Box<dyn Erased>;
-    fn fresh(&self) -> Box<dyn Erased>;
-
-    /// As [`Subject::after_crash`](crate::run::subject::Subject::after_crash).
-    fn after_crash(&self) -> Option<Box<dyn Erased>> {
-        None
-    }
-}
-
-impl<S: StateMachine + Send + 'static> Erased for S {
-    fn apply_at(&mut self, at: &Applying, command: &[u8]) -> Bytes {
-        StateMachine::apply_at(self, at, command)
-    }
-
-    fn query(&self, query: &[u8]) -> Bytes {
-        StateMachine::query(self, query)
-    }
-
-    fn failure(&self) -> Option<&str> {
-        StateMachine::failure(self)
-    }
-
-    fn digest(&self) -> u64 {
-        StateMachine::digest(self)
-    }
-
-    fn save(&self, from: Option<&[u8]>) -> Option<Part> {
-        StateMachine::save(self, from)
-    }
-
-    fn restore(&mut self, part: &[u8]) -> Result<(), RestoreError> {
-        StateMachine::restore(self, part)
-    }
-
-    fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {
-        StateMachine::persist(self, note);
-    }
-
-    fn persisted(&self) -> Option<Bytes> {
-        StateMachine::persisted(self)
-    }
-
-    fn has_light_snapshots(&self) -> bool {
-        StateMachine::has_light_snapshots(self)
-    }
-
-    fn wants_snapshot(&self) -> bool {
-        StateMachine::wants_snapshot(self)
-    }
-
-    fn copy(&self) -> Box<dyn Erased> {
-        Box::new(self.clone())
-    }
-
-    fn view(&self) -> Box<dyn Erased> {
-        Box::new(StateMachine::view(self))
-    }
-
-    fn fresh(&self) -> Box<dyn Erased> {
-        Box::new(StateMachine::fresh(self))
-    }
-}
-
 /// The state machine of a node: the adapter that a handle uses in production, around the user's type.
 pub(super) struct Replica {
-    pub inner: Box<dyn Erased>,
+    pub inner: AnyMachine,
     pub guard: Arc<Guard>,
     /// As in [`Subject::refusing_snapshots`](crate::run::subject::Subject::refusing_snapshots).
     pub refused_ppm: u64,
 }
 
 impl Replica {
-    pub fn beside(&self, inner: Box<dyn Erased>) -> Self {
+    pub fn beside(&self, inner: AnyMachine) -> Self {
         Self { inner, guard: Arc::clone(&self.guard), refused_ppm: self.refused_ppm }
     }
 
@@ -110,7 +35,7 @@ impl Replica {
 
 impl Clone for Replica {
     fn clone(&self) -> Self {
-        self.beside(self.guard.call("while its state is encoded", || self.inner.copy()))
+        self.beside(self.guard.call("while its state is encoded", || self.inner.clone()))
     }
 }
 

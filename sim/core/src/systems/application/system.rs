@@ -9,6 +9,7 @@ use bytes::Bytes;
 use squall_checkers::history::Outcome;
 use squall_checkers::model::Model;
 use squall_checkers::violation::{Property, Violation};
+use squall_raft::applier::erased::AnyMachine;
 
 use super::database::Database;
 use super::operations::{self, Operations};
@@ -108,12 +109,12 @@ impl Subject for OwnSubject {
 
     fn machine(&self) -> Replica {
         let (code, volume) = (Arc::clone(&self.code), Volume::new());
-        let inner = if code.has_files() { Box::new(Database::on(code, volume)) } else { code.replica(volume) };
+        let inner = if code.has_files() { AnyMachine::new(Database::on(code, volume)) } else { code.replica(volume) };
         Replica { inner, guard: Arc::clone(&self.guard), refused_ppm: 0 }
     }
 
     fn after_crash(&self, database: &Replica) -> Option<Replica> {
-        database.inner.after_crash().map(|inner| database.beside(inner))
+        database.inner.downcast_ref::<Database>()?.after_crash().map(|inner| database.beside(inner))
     }
 
     fn refusing_snapshots(&self, machine: Replica, refused_ppm: u64) -> Replica {

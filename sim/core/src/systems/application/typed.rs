@@ -6,12 +6,12 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use squall_checkers::violation::Property;
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::server::handle::Replicated;
 use squall_raft::types::{LogIndex, Term};
 use squall_raft::{Applying, StateMachine};
 
 use super::draw::Draw;
-use super::replica::Erased;
 use crate::campaign::panics;
 use crate::disk::Volume;
 use crate::plan::text::line;
@@ -77,7 +77,7 @@ pub trait Code: Send + Sync {
     fn decode(&self, answer: Bytes, is_query: bool) -> String;
 
     /// A state machine for a node.
-    fn replica(&self, volume: Volume) -> Box<dyn Erased>;
+    fn replica(&self, volume: Volume) -> AnyMachine;
 
     /// Returns whether the state machine uses its volume.
     fn has_files(&self) -> bool;
@@ -144,8 +144,8 @@ impl<M: Testable> Code for Rules<M> {
         M::decode(answer).map_or_else(|why| if is_query { NO_ANSWER.to_owned() } else { why }, |answer| line(&answer))
     }
 
-    fn replica(&self, volume: Volume) -> Box<dyn Erased> {
-        Box::new(self.start(volume))
+    fn replica(&self, volume: Volume) -> AnyMachine {
+        AnyMachine::new(self.start(volume))
     }
 
     fn has_files(&self) -> bool {

@@ -1,0 +1,177 @@
+//! A handle's server behind trait objects, so that the handle's code does not depend on the type of the state machine.
+//!
+//! The server normally holds an [`AnyMachine`]. A user's [`Tap`] sees the node with its own type of state machine, so that type then
+//! gets a server of its own.
+
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+
+use tokio::sync::SemaphorePermit;
+
+use super::events::{Feeder, Hub};
+use crate::applier::StateMachine;
+use crate::applier::erased::AnyMachine;
+use crate::config::Config;
+use crate::core::Core;
+use crate::node::request::{Reply, Request};
+use crate::node::{Node, NodeConfig, UnderWay};
+use crate::observation::Observation;
+use crate::process::Effect;
+use crate::server::answers::Answer;
+use crate::server::applying::Lent;
+use crate::server::compiled::Boxed;
+use crate::server::env::Env;
+use crate::server::limits::Limits;
+use crate::server::progress::Progress;
+use crate::server::shared_node::SharedNode;
+use crate::server::stats::Stats;
+use crate::server::status::Profile;
+use crate::server::tap::Tap;
+use crate::server::{Server, ServerConfig, Shutdown};
+use crate::status::{ProblemKind, Status};
+use crate::types::{BootNumber, NodeId};
+
+/// The result of a [`Read`].
+pub(super) type Value = Box<dyn Any + Send>;
+
+/// A look at the state machine, which [`downcast`] finds in the argument. It returns `None` if the state machine has failed.
+pub(super) type Read = Box<dyn FnOnce(&dyn Any) -> Option<Value> + Send>;
+
+/// The state machine of a server, whether or not it was erased.
+pub(super) fn downcast<S: Any>(machine: &dyn Any) -> Option<&S> {
+    machine.downcast_ref().or_else(|| machine.downcast_ref::<AnyMachine>()?.downcast_ref())
+}
+
+/// Everything that a server needs besides its state machine and its tap.
+pub(super) struct Launch<E: Env> {
+    pub env: E,
+    pub raft: Config,
+    pub boot: BootNumber,
+    pub peers: BTreeMap<NodeId, String>,
+    pub limits: Limits,
+    pub listener: E::Listener,
+    pub profile: Profile,
+    pub hub: Arc<Hub>,
+}
+
+/// Boots a server with the state machine and the tap that it holds.
+pub(super) type Launcher<E> = Box<dyn FnOnce(Launch<E>) -> Box<dyn AnyServer> + Send>;
+
+pub(super) type OwnTap<S> = Option<Box<dyn Tap<S>>>;
+
+/// Each instance of this function is one copy of the driver.
+#[inline(never)]
+pub(super) fn launcher<S: StateMachine + Send + 'static, E: Env>(machine: S, tap: OwnTap<S>) -> Launcher<E> {
+    Box::new(|Launch { env, raft, boot, peers, limits, listener, mut profile, hub }| {
+        profile.has_slow_queries = !machine.is_quick();
+        let feeder = Box::new(Feeder::new(hub, raft.me.node, tap));
+        let config = ServerConfig { node: NodeConfig { raft, machine }, boot, listen: String::new(), peers, limits };
+        Box::new(Server::boot(env, config, listener, profile, feeder))
+    })
+}
+
+/// A [`Server`]. Dropping it ends the server.
+pub(super) trait AnyServer: Send {
+    fn node(&self) -> Weak<dyn AnyNode>;
+    fn status(&self) -> Status;
+    fn stats(&self) -> Stats;
+    fn shutdown(self: Box<Self>) -> Boxed<'static, Shutdown>;
+}
+
+impl<S: StateMachine + Send + 'static, E: Env> AnyServer for Server<S, E> {
+    fn node(&self) -> Weak<dyn AnyNode> {
+        Arc::downgrade(&self.shared) as _
+    }
+
+    fn status(&self) -> Status {
+        Self::status(self)
+    }
+
+    fn stats(&self) -> Stats {
+        Self::stats(self)
+    }
+
+    fn shutdown(self: Box<Self>) -> Boxed<'static, Shutdown> {
+        Box::pin(Self::shutdown(*self))
+    }
+}
+
+/// The calls that a handle makes on a [`SharedNode`].
+pub(super) trait AnyNode: Send + Sync {
+    fn call(self: Arc<Self>, request: Request) -> Boxed<'static, Reply>;
+    fn ask(&self, request: Request) -> Boxed<'_, Answer>;
+    fn turn(&self) -> Boxed<'_, Option<SemaphorePermit<'_>>>;
+    fn read_beside(&self, read: Read) -> Result<Lent<Option<Value>>, Read>;
+    fn applied(&self) -> Arc<Progress>;
+    fn profile(&self) -> &Profile;
+    /// Returns whether the disk was read, and the core meets a condition.
+    fn has_core_that(&self, holds: &dyn Fn(&Core) -> bool) -> bool;
+    fn has_address_in_log(&self, address: &str) -> bool;
+    /// The state machine is away from the node while it decodes a state or applies commands.
+    fn is_machine_away(&self) -> bool;
+    fn snapshots_under_way(&self) -> Vec<UnderWay>;
+    fn hear_address(&self, member: NodeId, address: &str);
+    fn note_problem(&self, kind: ProblemKind, text: Option<String>);
+    /// Shows the tap an observation of the handle's own.
+    fn observe(&self, observation: Observation);
+    fn halt_because(&self, reason: &'static str, words: String);
+}
+
+impl<S: StateMachine + Send + 'static, E: Env> AnyNode for SharedNode<S, E> {
+    fn call(self: Arc<Self>, request: Request) -> Boxed<'static, Reply> {
+        Box::pin(async move { Self::call(&self, request).await })
+    }
+
+    fn ask(&self, request: Request) -> Boxed<'_, Answer> {
+        Box::pin(Self::ask(self, request))
+    }
+
+    fn turn(&self) -> Boxed<'_, Option<SemaphorePermit<'_>>> {
+        Box::pin(Self::turn(self))
+    }
+
+    fn read_beside(&self, read: Read) -> Result<Lent<Option<Value>>, Read> {
+        Self::read_beside(self, read, |machine, read| read(machine))
+    }
+
+    fn applied(&self) -> Arc<Progress> {
+        Arc::clone(&self.applied)
+    }
+
+    fn profile(&self) -> &Profile {
+        &self.profile
+    }
+
+    fn has_core_that(&self, holds: &dyn Fn(&Core) -> bool) -> bool {
+        self.look(|node| node.core().is_some_and(holds))
+    }
+
+    fn has_address_in_log(&self, address: &str) -> bool {
+        self.look(|node| node.members().address(self.me) == Some(address))
+    }
+
+    fn is_machine_away(&self) -> bool {
+        self.look(|node| node.applier().is_none())
+    }
+
+    fn snapshots_under_way(&self) -> Vec<UnderWay> {
+        self.look(Node::snapshots_under_way)
+    }
+
+    fn hear_address(&self, member: NodeId, address: &str) {
+        Self::hear_address(self, member, address);
+    }
+
+    fn note_problem(&self, kind: ProblemKind, text: Option<String>) {
+        Self::note_problem(self, kind, text);
+    }
+
+    fn observe(&self, observation: Observation) {
+        self.state().tap.effect(self.env.now(), &Effect::Observe(observation));
+    }
+
+    fn halt_because(&self, reason: &'static str, words: String) {
+        Self::halt_because(self, reason, words);
+    }
+}
