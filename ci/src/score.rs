@@ -9,14 +9,7 @@ use std::fmt::Write as _;
 use serde_json::Value;
 
 /// Code that no simulation runs: real files, threads and names.
-const NOT_SIMULATED: [&str; 6] = [
-    "server/descriptors.rs",
-    "server/disk_thread.rs",
-    "server/files/",
-    "server/names.rs",
-    "server/native.rs",
-    "server/work_thread.rs",
-];
+const NOT_SIMULATED: [&str; 3] = ["server/connecting/names.rs", "server/files/", "server/native/"];
 
 /// The fate of a mutant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -162,7 +155,7 @@ mod tests {
 
     #[test]
     fn tests_count_only_where_the_storm_saw_nothing() {
-        let file = |id| if id == "g" { "raft/src/server/names.rs" } else { "raft/src/core/io.rs" };
+        let file = |id| if id == "g" { "raft/src/server/connecting/names.rs" } else { "raft/src/core/io.rs" };
         let list = ["a", "b", "c", "d", "e", "f", "g"]
             .map(|id| json!({"id": id, "file": file(id), "line": 4, "mutator": "m", "item_path": "p"}));
         let mut mutants =
@@ -185,8 +178,9 @@ mod tests {
 
     #[test]
     fn an_audit_is_no_code_of_the_engine() {
-        let list = ["Lanes::audit", "Lanes::push"]
-            .map(|item| json!({"id": item, "file": "raft/src/server/lanes.rs", "line": 4, "mutator": "m", "item_path": item}));
+        let list = ["Lanes::audit", "Lanes::push"].map(
+            |item| json!({"id": item, "file": "raft/src/server/peers/lanes.rs", "line": 4, "mutator": "m", "item_path": item}),
+        );
         let mutants = sample(&json!(list).to_string(), "", |_| Ok(String::new())).expect("a list");
         assert_eq!(mutants.into_iter().map(|mutant| mutant.id).collect::<Vec<_>>(), ["Lanes::push"]);
     }

@@ -1,6 +1,6 @@
 //! How a member is: its role, its log, and the other members as it sees them.
 //!
-//! Not here: how a node and a server fill it in (`node/status.rs`, `server/status.rs`), and its bytes (`server/wire/status.rs`).
+//! Not here: how a node and a server fill it in (`node/status.rs`, `server/requests/status.rs`), and its bytes (`server/wire/status.rs`).
 
 use std::fmt;
 use std::time::Duration;

@@ -80,7 +80,7 @@ fn runs_are_deterministic() {
     for case in cases {
         for path in [
             CORE,
-            "raft/src/server/peer.rs",
+            "raft/src/server/peers/peer.rs",
             "checkers/src/lib.rs",
             "sim/src/world/mod.rs",
             "sim/src/systems/squall/madsim/env.rs",
@@ -109,11 +109,11 @@ fn the_driver_reaches_the_machine_through_its_env_only() {
         "use std::fs::File;",
         "use std::net::TcpStream;",
     ] {
-        assert_eq!(lines(rule, "raft/src/server/connection.rs", case), [1], "{case}");
-        assert_eq!(lines(rule, "raft/src/server/native.rs", case), NONE, "{case}");
+        assert_eq!(lines(rule, "raft/src/server/peers/connection.rs", case), [1], "{case}");
+        assert_eq!(lines(rule, "raft/src/server/native/mod.rs", case), NONE, "{case}");
     }
     let anywhere = "use tokio::io::AsyncRead;\nuse tokio::sync::{Notify, mpsc};\nfn f() { tokio::select! { biased; } }\n";
-    assert_eq!(lines(rule, "raft/src/server/connection.rs", anywhere), NONE);
+    assert_eq!(lines(rule, "raft/src/server/peers/connection.rs", anywhere), NONE);
     assert_eq!(lines(rule, CORE, anywhere), [1, 2, 3], "the engine knows no tasks");
 }
 

@@ -7,8 +7,8 @@ use std::num::NonZeroU32;
 use thiserror::Error;
 use tokio::sync::Semaphore;
 
-use super::codec;
 use super::files::OPEN_FILES_MAX;
+use super::wire::codec;
 use crate::config::Config;
 
 const MS: u64 = 1_000_000;

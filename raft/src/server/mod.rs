@@ -9,133 +9,82 @@
 //!
 //! It makes no decision that the state machines could make. It runs on any [`env::Env`]: tokio in production, a simulator
 //! in tests. The simulator also injects faults into the driver itself.
-//! Not here: consensus ([`crate::core`]). Read next: the modules in the order of their declaration.
+//!
+//! Most programs need only [`handle`]. [`Server`] is the layer below it.
 
-#[cfg_attr(docsrs, doc(hidden))]
-pub mod frame;
+// The way of a command: from a handle or a client, into a server, through its node, and to the peers.
 
-#[cfg_attr(docsrs, doc(hidden))]
-pub mod wire;
-
-#[cfg_attr(docsrs, doc(hidden))]
-pub mod codec;
-
-pub mod breaker;
-
-pub mod backoff;
-
-pub mod env;
-
-pub mod limits;
-
-pub mod stats;
-
-mod tasks;
-
-pub mod names;
-
-pub mod dialling;
-
-pub mod tap;
-
-mod report;
-
-mod addresses;
-
-mod roster;
-
-mod halted;
-
-mod diagnosis;
-
-mod lanes;
-
-mod waiting;
-
-mod answers;
-
-mod shared_node;
-
-mod status;
-
-mod gate;
-
-mod applying;
-
-mod querying;
-
-mod storing;
-
-mod handshake;
-
-mod connection;
-
-mod peer;
-
-mod client_connection;
-
-mod listener;
-
-mod progress;
-
-mod pulse;
-
-pub mod client;
+pub mod handle;
 
 pub mod cluster;
 
-pub mod files;
+pub mod client;
 
-pub mod stores;
+mod requests;
 
-mod disk_thread;
+mod shared_node;
 
-mod work_thread;
+mod peers;
 
-mod descriptors;
+// Connections, and the bytes on them.
+
+mod connecting;
+
+#[doc(hidden)]
+pub mod wire;
+
+// The machine, and its parts that can be replaced.
+
+pub mod env;
 
 pub mod native;
 
 pub mod network;
 
-mod bond;
+pub mod files;
 
-mod probe;
+pub mod stores;
 
-mod responder;
+// Settings and figures.
 
-pub mod handle;
+pub mod limits;
+
+pub mod stats;
+
+pub mod tap;
 
 mod compiled;
 
 use std::collections::BTreeMap;
-use std::future::poll_fn;
 use std::io;
-use std::pin::Pin;
 use std::sync::{Arc, Weak};
-use std::task::Poll;
 
 use thiserror::Error;
 use tokio::sync::{Notify, Semaphore};
 
-use self::diagnosis::Diagnosis;
+use self::connecting::listener::{self, Acceptor};
+pub use self::connecting::{backoff, dialling, names};
+use self::env::tasks::Tasks;
 use self::env::{Env, Listener as _};
-pub use self::halted::Halted;
 use self::limits::{Limits, LimitsError};
-use self::listener::Acceptor;
-use self::roster::Roster;
-use self::shared_node::{DiskQueue, Parts, SharedNode};
+pub use self::peers::breaker;
+use self::peers::diagnosis::Diagnosis;
+use self::peers::roster::Roster;
+use self::requests::status::Profile;
+use self::shared_node::disk::run_disk;
+pub use self::shared_node::halted::Halted;
+use self::shared_node::{Parts, SharedNode};
 use self::stats::Stats;
-use self::status::Profile;
 use self::tap::Tap;
-use self::tasks::Tasks;
 use self::wire::Hello;
+#[doc(hidden)]
+pub use self::wire::{codec, frame};
 use crate::applier::StateMachine;
 use crate::config::{ConfigError, Timing};
 use crate::limit::Bound;
 use crate::node::request::{Reply, Request};
 use crate::node::{Node, NodeConfig};
-use crate::process::{Boot, DiskError, DiskReply, Input, OpId};
+use crate::process::Boot;
 use crate::status::Status;
 use crate::types::{BootNumber, NodeId};
 
@@ -430,112 +379,7 @@ async fn within<E: Env>(env: &E, span_ns: u64, future: impl Future<Output = ()>)
     }
 }
 
-/// Carries out the disk operations of one queue, one after the other. The server may stop it between two operations.
-///
-/// The next operation begins before the node handles the previous result. So the disk already reads the next piece of a
-/// recovery meanwhile.
-async fn run_disk<S, E>(shared: Arc<SharedNode<S, E>>, at: usize, (env, mut ops): DiskQueue<E>)
-where
-    S: StateMachine + Send + 'static,
-    E: Env,
-{
-    let mut stops = std::pin::pin!(shared.disk_stops[at].notified());
-    let mut begun = None;
-    loop {
-        let under_way = if let Some(begun) = begun.take() {
-            begun
-        } else {
-            let next = tokio::select! {
-                biased;
-                () = &mut stops => None,
-                next = ops.recv() => next,
-            };
-            let Some((op, what)) = next else { return };
-            #[cfg(feature = "mutants")]
-            if shared.bug == Some(crate::mutants::Mutant::T02) && what.is_sync() {
-                shared.handle(Input::DiskDone { op, result: Ok(DiskReply::Done) });
-                // The result does not matter, because the node was told of a success before.
-                let _ = env.disk(what).await;
-                continue;
-            }
-            Begun::begin(op, env.disk(what)).await
-        };
-        let (op, result) = under_way.end().await;
-        if result.is_err() {
-            shared.check_snapshot_store();
-        }
-        let is_stopped = poll_fn(|context| Poll::Ready(stops.as_mut().poll(context).is_ready())).await;
-        let looks_ahead = !is_stopped;
-        #[cfg(feature = "mutants")]
-        let looks_ahead = looks_ahead && shared.bug != Some(crate::mutants::Mutant::T02);
-        if looks_ahead && let Ok((next, what)) = ops.try_recv() {
-            begun = Some(Begun::begin(next, env.disk(what)).await);
-        }
-        shared.handle(Input::DiskDone { op, result });
-        if is_stopped {
-            return;
-        }
-    }
-}
-
-/// A disk operation under way.
-struct Begun<F> {
-    op: OpId,
-    future: Pin<Box<F>>,
-    /// The result, if the operation ended at the first poll.
-    ended: Option<DiskResult>,
-}
-
-type DiskResult = Result<DiskReply, DiskError>;
-
-impl<F: Future<Output = DiskResult>> Begun<F> {
-    /// Polls the operation once, because a future does nothing before. Does not wait for its end.
-    async fn begin(op: OpId, future: F) -> Self {
-        let mut future = Box::pin(future);
-        let ended = poll_fn(|context| {
-            Poll::Ready(match future.as_mut().poll(context) {
-                Poll::Ready(result) => Some(result),
-                Poll::Pending => None,
-            })
-        });
-        let ended = ended.await;
-        Self { op, future, ended }
-    }
-
-    async fn end(self) -> (OpId, DiskResult) {
-        let result = if let Some(result) = self.ended { result } else { self.future.await };
-        (self.op, result)
-    }
-}
-
 /// The manual's programs must compile.
 #[cfg(doctest)]
 #[doc = include_str!("../../docs/server.md")]
 struct Manual;
-
-#[cfg(test)]
-mod tests {
-    use std::cell::Cell;
-
-    use super::*;
-    use crate::types::BootNumber;
-
-    /// `begin` polls an operation once, and `end` waits for the rest.
-    #[tokio::test]
-    async fn an_operation_is_under_way_before_anybody_waits_for_its_end() {
-        let steps = Cell::new(0);
-        let op = OpId { boot: BootNumber(1), seq: 1 };
-        for polls in [1, 2] {
-            steps.set(0);
-            let future = poll_fn(|context| {
-                steps.set(steps.get() + 1);
-                context.waker().wake_by_ref();
-                if steps.get() == polls { Poll::Ready(Ok(DiskReply::Done)) } else { Poll::Pending }
-            });
-            let begun = Begun::begin(op, future).await;
-            assert_eq!(steps.get(), 1);
-            assert_eq!(begun.end().await, (op, Ok(DiskReply::Done)));
-            assert_eq!(steps.get(), polls);
-        }
-    }
-}

@@ -14,12 +14,12 @@ use super::{ClusterClient, Failure, Standing};
 use crate::core::handover::HandoverError;
 use crate::membership::{Change, ChangeError, Configuration};
 use crate::node::request::{Refused, Reply, Request};
-use crate::server::backoff::Backoff;
 use crate::server::compiled::Boxed;
+use crate::server::connecting::backoff::Backoff;
+use crate::server::connecting::probe::{Found, Invitation, probe};
 use crate::server::env::Env;
-use crate::server::probe::{Found, Invitation, probe};
-use crate::server::status::NO_SESSION;
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
+use crate::server::requests::status::NO_SESSION;
 use crate::status::{self, Status};
 use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 

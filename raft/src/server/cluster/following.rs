@@ -1,18 +1,18 @@
 //! A client that learns the members from the cluster, and follows them when they change or move.
 //!
-//! Not here: the question to an address (`server/probe.rs`).
+//! Not here: the question to an address (`server/connecting/probe.rs`).
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
 use super::member::{Link, Local, Member};
 use super::{ClientState, ClusterClient, Failure, SESSIONS_MAX};
-use crate::server::bond::{self, Bond};
 use crate::server::client::Options;
 use crate::server::compiled::Boxed;
+use crate::server::connecting::bond::{self, Bond};
+use crate::server::connecting::probe::{self, Question, Sighting};
 use crate::server::env::Env;
-use crate::server::probe::{self, Question, Sighting};
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
 use crate::status::Status;
 use crate::types::NodeId;
 

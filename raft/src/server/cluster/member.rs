@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::node::request::{Reply, Request};
-use crate::server::bond::Bond;
 use crate::server::client::{Client, Options, Pending, Unanswered};
 use crate::server::compiled::Boxed;
-use crate::server::dialling::Trouble;
+use crate::server::connecting::bond::Bond;
+use crate::server::connecting::dialling::Trouble;
 use crate::server::env::Env;
 use crate::types::NodeId;
 

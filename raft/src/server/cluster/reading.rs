@@ -13,7 +13,7 @@ use crate::node::request::{Refused, Reply, Request};
 use crate::server::client::Unanswered;
 use crate::server::compiled::Boxed;
 use crate::server::env::Env;
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
 use crate::types::{LocalTime, LogIndex};
 
 /// The pause after all members have been asked in vain.

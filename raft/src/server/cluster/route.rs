@@ -7,8 +7,8 @@
 //! Not here: the meaning of an answer for the caller ([`super::errand`]).
 
 use crate::node::request::{Refused, Reply};
-use crate::server::backoff::Backoff;
 use crate::server::client::Unanswered;
+use crate::server::connecting::backoff::Backoff;
 use crate::types::{LocalTime, NodeId};
 
 const MS: u64 = 1_000_000;

@@ -14,8 +14,8 @@ use super::{Attempts, ClientState, ClusterClient, Failure};
 use crate::node::request::{Reply, Request};
 use crate::server::compiled::Boxed;
 use crate::server::env::Env;
-use crate::server::progress::Progress;
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
+use crate::server::requests::progress::Progress;
 use crate::types::{LocalTime, LogIndex};
 
 /// The last entry that any member is known to have applied.

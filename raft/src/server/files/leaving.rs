@@ -2,13 +2,13 @@
 //!
 //! Another process finds such a folder locked, as if the server still ran.
 //!
-//! Not here: the lock itself (`real`), and the time of its release ([`super::super::disk_thread`]).
+//! Not here: the lock itself (`real`), and the time of its release ([`crate::server::native::disk_thread`]).
 
 use std::path::{Path, PathBuf};
 use std::sync::{Condvar, Mutex};
 use std::time::Duration;
 
-use super::super::tasks::lock;
+use crate::server::env::tasks::lock;
 
 /// A start that waits longer reports the folder as locked, because the disk hangs.
 const PATIENCE: Duration = Duration::from_secs(30);

@@ -14,7 +14,7 @@ use core::net::SocketAddr;
 use std::collections::BTreeSet;
 
 use crate::checksum::crc32c;
-use crate::server::probe::{Card, Sighting};
+use crate::server::connecting::probe::{Card, Sighting};
 use crate::types::NodeId;
 
 /// One round of answers, and the node that has asked.
@@ -188,7 +188,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::server::dialling::Trouble;
+    use crate::server::connecting::dialling::Trouble;
     use crate::server::wire::Introduction;
 
     fn address(node: u64) -> String {

@@ -20,8 +20,8 @@ use crate::observation::Observation;
 use crate::process::{Effect, Input};
 use crate::server::Halted;
 use crate::server::cluster::Failure;
+use crate::server::env::tasks::lock;
 use crate::server::tap::{Tap, Tracing};
-use crate::server::tasks::lock;
 use crate::status::Member;
 use crate::types::{LocalTime, LogIndex, NodeId, Term};
 

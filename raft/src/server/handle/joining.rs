@@ -15,10 +15,10 @@ use super::patience::{Patience, is_at_work};
 use super::succession::{Absent, Joiner, Occupant};
 use super::{BuildError, Consistency, Role, Untyped, nanos};
 use crate::membership::{Change, ChangeError};
-use crate::server::backoff::Backoff;
 use crate::server::cluster::Failure;
+use crate::server::connecting::backoff::Backoff;
+use crate::server::connecting::probe::member_at;
 use crate::server::env::Env;
-use crate::server::probe::member_at;
 use crate::status::{Kind, Member, Status};
 use crate::types::{LocalTime, Term};
 

@@ -1,6 +1,6 @@
 //! Reads at a handle: the member makes sure that its state is recent enough, and lends it to a closure.
 //!
-//! Not here: the loan (`server/applying.rs`), and what each kind of read relies on ([`crate::node::request`]).
+//! Not here: the loan (`server/shared_node/applying.rs`), and what each kind of read relies on ([`crate::node::request`]).
 
 use std::panic::resume_unwind;
 
@@ -9,10 +9,10 @@ use bytes::Bytes;
 use super::driver::{Read, Value, downcast};
 use super::{Raft, Replicated, Untyped};
 use crate::node::request::{Refused, Reply, Request};
-use crate::server::answers::Answer;
 use crate::server::cluster::Failure;
 use crate::server::compiled::Boxed;
 use crate::server::env::Env;
+use crate::server::requests::answers::Answer;
 use crate::types::LogIndex;
 
 /// The pause before a read is tried again, for example during an election.

@@ -42,7 +42,7 @@ pub(super) struct Record {
     /// The members by which it acts until its log names others, and their addresses.
     pub first: Configuration,
     pub peers: BTreeMap<NodeId, String>,
-    /// The [origin](crate::server::bond) of the cluster. A restored folder gets it at its first start.
+    /// The [origin](crate::server::connecting::bond) of the cluster. A restored folder gets it at its first start.
     pub origin: Option<u64>,
     /// The voters that a start waits for until the member has joined.
     pub voters: usize,

@@ -10,7 +10,7 @@ use crate::membership::Configuration;
 use crate::node::request::{Reply, Request};
 use crate::server::client::{Client, Options};
 use crate::server::env::Env;
-use crate::server::report::tell_of_removal;
+use crate::server::shared_node::report::tell_of_removal;
 use crate::status::Status;
 use crate::types::{LogIndex, NodeId};
 
@@ -19,7 +19,7 @@ const ANSWER_NS: u64 = 2_000_000_000;
 
 impl<E: Env> Inner<E> {
     /// Notes the removal of this member, if the peer that has answered with this status can prove it. The peer must be
-    /// [kin](crate::server::bond::are_kin), or its indexes mean nothing here.
+    /// [kin](crate::server::connecting::bond::are_kin), or its indexes mean nothing here.
     pub(super) async fn ask_about_removal(&self, peer: &Status, address: &str) {
         if !self.has_joined() || self.hub.is_removed() || peer.member(self.id).is_some() {
             return;

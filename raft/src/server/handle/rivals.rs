@@ -6,10 +6,10 @@
 //! Not here: a copy that answers before the server boots ([`super::finding`]).
 
 use super::{Inner, record};
-use crate::server::bond::{self, side};
+use crate::server::connecting::bond::{self, side};
+use crate::server::connecting::probe::{self, Question, Sighting};
 use crate::server::env::Env;
-use crate::server::probe::{self, Question, Sighting};
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
 use crate::server::wire::Introduction;
 use crate::status::{Breaker, Kind, ProblemKind, Status};
 use crate::types::{LogIndex, NodeId};

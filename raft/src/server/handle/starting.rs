@@ -24,19 +24,19 @@ use super::{BuildError, Builder, Consistency, Raft, Replicated, Role, health, na
 use crate::applier::erased::AnyMachine;
 use crate::config::Config;
 use crate::membership::is_address;
-use crate::server::bond::DRAWN_DIGITS;
 use crate::server::client::Options;
 use crate::server::cluster::{ClusterClient, Failure};
 use crate::server::compiled::Boxed;
+use crate::server::connecting::bond::DRAWN_DIGITS;
+use crate::server::connecting::probe::{Card, Sighting};
+use crate::server::connecting::responder::Responder;
 use crate::server::env::{Env, Listener as _};
 use crate::server::files::{Folder, PeersFile};
 use crate::server::limits::Limits;
 use crate::server::listen_at;
 use crate::server::native::Native;
 use crate::server::network::{Standard, Tcp};
-use crate::server::probe::{Card, Sighting};
-use crate::server::responder::Responder;
-use crate::server::status::Profile;
+use crate::server::requests::status::Profile;
 use crate::server::stores::move_restored;
 use crate::server::tap::Tap;
 use crate::server::wire::{Introduction, MEMBERS_MAX};
@@ -302,7 +302,7 @@ async fn prepare<E: Env>(
             record.origin = Some(draw(env, DRAWN_DIGITS));
         }
         if known.is_none() {
-            crate::server::tasks::lock(&responder.answer).cluster = Some(record.cluster);
+            crate::server::env::tasks::lock(&responder.answer).cluster = Some(record.cluster);
             record.write(env).await?;
         } else if draws {
             record.replace(env).await?;

@@ -14,9 +14,9 @@ use super::survey::{Board, Surveyed};
 use super::{Raft, Replicated};
 use crate::server::cluster::{ClusterClient, Failure, Standing};
 use crate::server::compiled::Boxed;
+use crate::server::env::tasks::lock;
 use crate::server::env::{Env, Task as _};
 use crate::server::stats::Stats;
-use crate::server::tasks::lock;
 use crate::status::Status;
 use crate::types::{LogIndex, NodeId};
 

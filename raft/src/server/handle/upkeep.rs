@@ -12,12 +12,12 @@ use std::time::Duration;
 use super::{Inner, nanos};
 use crate::membership::Change;
 use crate::node::request::Request;
-use crate::server::bond::are_kin;
 use crate::server::cluster::Failure;
+use crate::server::connecting::bond::are_kin;
+use crate::server::connecting::probe::{self, Question};
 use crate::server::env::Env;
 use crate::server::files::PeersFile;
-use crate::server::probe::{self, Question};
-use crate::server::work_thread::WorkThread;
+use crate::server::native::work_thread::WorkThread;
 use crate::status::{Breaker, Status};
 use crate::types::NodeId;
 

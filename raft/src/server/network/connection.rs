@@ -12,7 +12,7 @@ use bytes::{Buf as _, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 
 use super::rights::Identity;
-use crate::server::descriptors;
+use crate::server::native::descriptors;
 
 /// The least room for one read of [`Connection::peek`]. Raft's handshake fits in it.
 const PEEK_BYTES: usize = 512;

@@ -10,7 +10,7 @@ use std::io::{self, ErrorKind};
 use std::sync::Mutex;
 
 use super::denial::Denial;
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
 use crate::types::{LocalTime, NodeId};
 
 /// The least time between two lines about one cause.

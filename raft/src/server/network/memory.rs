@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, ReadBuf};
 
 use super::backlog::Backlog;
 use super::{Accept, Connection, Network, Operation};
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
 
 /// Bytes that may be on their way in each direction of a connection.
 const PIPE_BYTES: usize = 256 << 10;

@@ -12,7 +12,7 @@ use tokio::sync::mpsc;
 use super::backlog::BACKLOG;
 use super::denial::{PROTOCOL, TLS_HANDSHAKE};
 use super::{Accept, Connection, Denial, Network, Operation};
-use crate::server::frame::MAGIC;
+use crate::server::wire::frame::MAGIC;
 
 /// The length of a TLS record's header. Its last two bytes are the length of the rest.
 const RECORD_HEADER_LEN: usize = 5;

@@ -6,8 +6,8 @@ use std::os::fd::AsRawFd as _;
 use std::sync::Arc;
 
 use super::{Accept, Connection, Network, Operation};
+use crate::server::connecting::names::Names;
 use crate::server::env::{Env, Listener};
-use crate::server::names::Names;
 use crate::server::native::Native;
 
 /// TCP without encryption. An address is `host:port`. Everybody who can connect has every right.

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 
 use super::backlog::Backlog;
 use super::{Accept, Connection, Network, Operation};
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
 
 /// A network that opens no port. The user's server accepts connections and [hands them in](Self::hand_in), and the user's function
 /// dials. An upgraded HTTP request or a streaming call can be such a connection. Clones are the same tunnel.

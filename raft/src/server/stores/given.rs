@@ -1,6 +1,6 @@
 //! The stores that a user has given to [`Native`](crate::Native). They work on the threads of its folder, and end with its lock.
 //!
-//! So a start that has got the folder also finds the stores closed. Not here: those threads ([`crate::server::disk_thread`]).
+//! So a start that has got the folder also finds the stores closed. Not here: those threads ([`crate::server::native::disk_thread`]).
 
 use std::fmt;
 use std::io;
@@ -10,7 +10,7 @@ use std::sync::{Mutex, OnceLock};
 use super::snapshot_files::{SnapshotFiles, snapshot_of};
 use super::{LogOp, LogReply, LogStore, SnapshotStore};
 use crate::process::{DiskError, DiskOp, DiskReply, FileName};
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
 use crate::store::log_store::without_panic;
 use crate::types::ClusterId;
 

@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 
 use crate::process::{DiskError, DiskOp, DiskReply, FileName};
+use crate::server::env::tasks::lock;
 use crate::server::files::{Disk, wait_for};
-use crate::server::tasks::lock;
 use crate::store::zeros;
 use crate::types::BootNumber;
 

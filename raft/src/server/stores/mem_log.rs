@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 
 use super::{LogBatch, LogStore};
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
 
 /// A [`LogStore`] in memory. Clones share the content, so a server can be started again from it.
 #[derive(Clone, Debug, Default)]

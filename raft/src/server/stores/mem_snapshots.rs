@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 
 use super::{SnapshotSink, SnapshotStore};
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
 use crate::types::LogId;
 
 /// A [`SnapshotStore`] in memory. Clones share the content, so a server can be started again from it.

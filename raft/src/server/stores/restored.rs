@@ -9,7 +9,7 @@ use super::snapshots::RecordReader;
 use super::{LogStore, SnapshotStore, open_snapshot};
 use crate::process::{DiskOp, DiskReply, FileName};
 use crate::server::files::{Disk as _, Folder};
-use crate::server::work_thread::WorkThread;
+use crate::server::native::work_thread::WorkThread;
 use crate::store::blocking::BlockingWal;
 use crate::store::log_store::{LogBatch, MARKER, without_panic};
 use crate::store::names::Owner;

@@ -7,7 +7,7 @@
 //! | reads or removes a whole snapshot | open, remove |
 //! | lists its folder | list, beside the other files |
 //!
-//! Drafts are never listed, so a transfer begins anew after a restart. Not here: the thread ([`crate::server::disk_thread`]).
+//! Drafts are never listed, so a transfer begins anew after a restart. Not here: the thread ([`crate::server::native::disk_thread`]).
 
 use std::io::{self, ErrorKind, Read};
 

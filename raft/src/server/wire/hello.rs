@@ -58,7 +58,7 @@ pub(in crate::server) struct Introduction {
     /// A random number of this start. Copies of a folder differ in it.
     #[prost(fixed64, optional, tag = "1")]
     pub start: Option<u64>,
-    /// The [origin](crate::server::bond) of its cluster.
+    /// The [origin](crate::server::connecting::bond) of its cluster.
     #[prost(fixed64, optional, tag = "2")]
     pub origin: Option<u64>,
     /// Its own address, whichever one was dialled.

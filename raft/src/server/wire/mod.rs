@@ -1,4 +1,5 @@
 //! Payloads: the encoding of values as bytes. The format is Protobuf, declared only in Rust.
+//! [`frame`] and [`codec`] put them into a stream.
 //!
 //! Private mirror types have the structure of the bytes. `TryFrom` is the only way from them to the engine's types, and
 //! it accepts only valid values. No field is missing or out of range, entries follow each other, and a configuration is
@@ -15,6 +16,10 @@
 //! Long byte strings share the memory of an owned payload and keep it alive. All others are copied.
 //! Not here: frames (`frame`); the encoding that traces fold ([`crate::hash_encoding`]).
 //! Read next: `message`.
+
+pub mod frame;
+
+pub mod codec;
 
 mod message;
 

@@ -12,10 +12,10 @@ use bytes::Bytes;
 use tokio::sync::Notify;
 
 use super::Level;
-use crate::server::gate::{Check, Gate, Passage};
+use crate::server::env::tasks::lock;
 use crate::server::handle::encoding::Format;
 use crate::server::handle::typed::layout::no_answer;
-use crate::server::tasks::lock;
+use crate::server::requests::gate::{Check, Gate, Passage};
 use crate::status::{Gossip, Status};
 use crate::types::{LocalTime, LogIndex, NodeId};
 

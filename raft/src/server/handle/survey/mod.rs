@@ -27,8 +27,8 @@ use crate::node::request::{Reply, Request};
 use crate::observation::Observation;
 use crate::process::{DiskOp, DiskReply};
 use crate::server::env::Env;
-use crate::server::gate::Gate;
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
+use crate::server::requests::gate::Gate;
 use crate::status::{ProblemKind, Status};
 use crate::types::LogIndex;
 

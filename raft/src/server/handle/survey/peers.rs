@@ -9,8 +9,8 @@ use tokio::sync::oneshot;
 
 use super::levels::{Level, Told};
 use crate::node::request::{Reply, Request};
-use crate::server::bond::Bond;
 use crate::server::client::{Client, Options};
+use crate::server::connecting::bond::Bond;
 use crate::server::env::Env;
 use crate::server::handle::typed::layout::stamp;
 use crate::status::{Kind, Status};

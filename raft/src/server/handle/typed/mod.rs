@@ -27,7 +27,7 @@ use crate::applier::{Applying, StateMachine};
 use crate::checksum::crc32c_append;
 use crate::server::cluster::Failure;
 use crate::server::env::Env;
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
 use crate::types::LogIndex;
 
 /// Commands wait for the fingerprint of a state with so many pieces. That also covers data that the pieces lack by mistake.

@@ -5,11 +5,11 @@
 
 use std::sync::{Arc, Mutex, OnceLock};
 
+use crate::server::env::tasks::lock;
 use crate::server::handle::Machine;
 use crate::server::handle::encoding::depth::on_large_stack;
 use crate::server::handle::encoding::{Format, decode, encode, encode_as, encode_checked, fingerprint};
 use crate::server::handle::survey::Board;
-use crate::server::tasks::lock;
 
 /// Commands wait for the fingerprint of the whole state at each snapshot, until that has taken longer than this.
 const QUICK_NS: u64 = 25_000_000;

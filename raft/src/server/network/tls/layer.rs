@@ -15,11 +15,11 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::{Tls, TlsMode, verifier};
-use crate::server::codec::encode_hello;
-use crate::server::frame::MAGIC;
 use crate::server::network::denial::TLS_HANDSHAKE;
 use crate::server::network::{Accept, Connection, Denial, Flaw, Identity, Network, Operation, Stream};
 use crate::server::wire::Hello;
+use crate::server::wire::codec::encode_hello;
+use crate::server::wire::frame::MAGIC;
 use crate::types::{BootNumber, ClusterId, NodeId};
 
 /// The most bytes that are read from a connection after its refusal.

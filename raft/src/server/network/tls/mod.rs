@@ -29,7 +29,7 @@ use self::material::{Material, Paths};
 use self::renewal::{Refusal, Watched};
 pub(super) use self::verifier::denial;
 use super::{Identity, Network, Role};
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
 
 /// The treatment of members and clients that have no TLS.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use rustls::pki_types::UnixTime;
 
 use super::material::{Material, Paths};
 use super::{Tls, TlsError};
-use crate::server::tasks::lock;
+use crate::server::env::tasks::lock;
 
 /// The longest wait for the files. A volume that hangs must not stop handshakes.
 const PATIENCE: Duration = Duration::from_millis(50);

@@ -1,0 +1,175 @@
+//! Accepts connections, receives their handshakes, and passes them to the tasks of peers and clients.
+//!
+//! Anybody may connect. So a connection without a valid handshake has little time, and the number of such connections is limited.
+//!
+//! Not here: the content of a handshake ([`super::handshake`]).
+
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+
+use tokio::io::AsyncWriteExt as _;
+use tokio::sync::{Notify, Semaphore};
+
+use super::bond;
+use super::handshake::{self, Identified};
+use crate::applier::StateMachine;
+use crate::server::env::tasks::{Tasks, lock};
+use crate::server::env::{Env, Listener as _};
+use crate::server::network::failures::Failures;
+use crate::server::network::{Denial, Flaw, Role};
+use crate::server::peers::roster::Roster;
+use crate::server::requests::connection;
+use crate::server::shared_node::SharedNode;
+use crate::server::shared_node::report::Span;
+use crate::server::stats::add;
+use crate::server::wire::Hello;
+use crate::types::LocalTime;
+
+/// The state that is needed to accept connections.
+pub(in crate::server) struct Acceptor<S: StateMachine, E: Env> {
+    pub(in crate::server) shared: Arc<SharedNode<S, E>>,
+    pub(in crate::server) roster: Arc<Roster<S, E>>,
+    /// Tasks for handshakes and for the requests of clients.
+    pub(in crate::server) entrance: Arc<Tasks<E>>,
+    /// Tasks that answer clients. They outlive the tasks that read the requests.
+    pub(in crate::server) answers: Arc<Tasks<E>>,
+    pub(in crate::server) unidentified: Arc<Semaphore>,
+    pub(in crate::server) sessions: Arc<Semaphore>,
+    /// Notified when all places for unidentified connections are taken.
+    pub(in crate::server) crowded: Notify,
+    pub(in crate::server) failures: Failures,
+}
+
+/// Accepts connections, for ever.
+pub(in crate::server) async fn listen<S, E>(acceptor: Arc<Acceptor<S, E>>, mut listener: E::Listener)
+where
+    S: StateMachine + Send + 'static,
+    E: Env,
+{
+    let (shared, entrance) = (Arc::clone(&acceptor.shared), Arc::clone(&acceptor.entrance));
+    loop {
+        if acceptor.unidentified.available_permits() == 0 {
+            acceptor.crowded.notify_one();
+        }
+        // The semaphore is never closed. While all places are taken, new connections wait in the system's backlog.
+        let Ok(place) = Arc::clone(&acceptor.unidentified).acquire_owned().await else {
+            return;
+        };
+        let Ok(stream) = listener.accept().await else {
+            // Most likely the process has no free descriptors. Trying again at once would only spin.
+            shared.env.sleep_until(shared.env.now().plus_ns(shared.limits.redial_min_ns)).await;
+            continue;
+        };
+        let acceptor = Arc::clone(&acceptor);
+        entrance.spawn(async move {
+            let identified = acceptor.receive(stream).await;
+            drop(place);
+            if let Some(identified) = identified {
+                acceptor.pass_on(identified).await;
+            }
+        });
+    }
+}
+
+impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
+    /// Receives a handshake and answers it, within the time limit. Logs the cause of a failure.
+    async fn receive(&self, stream: E::Stream) -> Option<Identified<E>> {
+        let (shared, env) = (&self.shared, &self.shared.env);
+        let (began, remote) = (env.now(), env.remote(&stream));
+        let stalled = |cause: &str| {
+            add(&shared.counters.idle_closed, 1);
+            Err(io::Error::new(
+                ErrorKind::TimedOut,
+                format!("it stalled for {}{cause}", Span(env.now().0.saturating_sub(began.0))),
+            ))
+        };
+        let crowded_at = env.crowded_handshake_ns().map(|span_ns| began.plus_ns(span_ns));
+        let received = tokio::select! {
+            biased;
+            received = self.shake_hands(stream) => received,
+            () = env.sleep_until(began.plus_ns(shared.limits.handshake_ns)) => stalled(""),
+            () = self.crowded_out(crowded_at) => stalled(", and others wait for its place"),
+        };
+        received.inspect_err(|error| self.failures.note(shared.me, env.now(), remote.as_deref(), error)).ok().flatten()
+    }
+
+    /// Waits until a handshake must give up its place, which is never before `earliest`. The oldest one does so first.
+    async fn crowded_out(&self, earliest: Option<LocalTime>) {
+        let Some(earliest) = earliest else { return std::future::pending().await };
+        self.shared.env.sleep_until(earliest).await;
+        loop {
+            self.crowded.notified().await;
+            if self.unidentified.available_permits() == 0 {
+                return;
+            }
+        }
+    }
+
+    /// Returns `None` if the connection is over for Raft, and there is nothing to log.
+    async fn shake_hands(&self, stream: E::Stream) -> io::Result<Option<Identified<E>>> {
+        let (shared, ours) = (&self.shared, &self.roster.hello);
+        let refuse = || add(&shared.counters.strangers_refused, 1);
+        let Some(stream) = shared.env.admit(stream).await.inspect_err(|_| refuse())? else { return Ok(None) };
+        let mut identified = handshake::accepted(stream, shared).await?;
+        let Hello { cluster, from, to, .. } = identified.hello;
+        let is_meant = cluster == ours.cluster && to == shared.me;
+        let told = identified.receiver.abilities().told.clone();
+        let Some(peer) = from else {
+            let is_meant = is_meant || told.takes_any;
+            add(&shared.counters.strangers_refused, u64::from(!is_meant && told.start.is_none()));
+            // A question with this member's address is its own, possibly of an earlier start.
+            let is_copy = (cluster, told.member) == (ours.cluster, Some(shared.me.0)) && told.address != shared.profile.address;
+            if is_copy && shared.env.role(&identified.stream) == Role::Member {
+                *lock(&shared.profile.copy) = told.address.map(|address| (address, told.origin));
+            }
+            // A client that meant another member is told which member this is, so that its settings can be corrected.
+            handshake::say(&mut identified.stream, None, ours, shared).await?;
+            return Ok(is_meant.then_some(identified));
+        };
+        if shared.env.role(&identified.stream) != Role::Member {
+            refuse();
+            identified.stream.write_all(&Denial::WRONG_ROLE).await?;
+            identified.stream.flush().await?;
+            return Err(Denial::Theirs(Flaw::WrongRole).into());
+        }
+        if !is_meant {
+            refuse();
+            let cause = format!(
+                "it asks for node {to} of cluster {}, expected node {} of cluster {}",
+                cluster.0, shared.me, ours.cluster.0
+            );
+            return Err(io::Error::new(ErrorKind::InvalidInput, cause));
+        }
+        if bond::differ(shared.profile.origin, told.origin) {
+            refuse();
+            let cause = format!("node {} has joined a copy of this cluster, expected a member of this one", peer.node);
+            return Err(io::Error::new(ErrorKind::InvalidInput, cause));
+        }
+        if !self.roster.admit(peer.node, identified.receiver.abilities().are_members) {
+            refuse();
+            return Err(io::Error::new(ErrorKind::NotFound, format!("node {} is no member yet", peer.node)));
+        }
+        handshake::say(&mut identified.stream, Some(peer.node), ours, shared).await?;
+        Ok(Some(identified))
+    }
+
+    async fn pass_on(&self, identified: Identified<E>) {
+        match identified.hello.from {
+            Some(peer) => {
+                if let Some(slot) = self.roster.slot(peer.node) {
+                    slot.offer(identified);
+                }
+            }
+            None => {
+                // A client above the limit is disconnected, so that it tries another member.
+                let place = Arc::clone(&self.sessions).try_acquire_owned().ok();
+                let Some(place) = place.filter(|_| self.shared.env.has_room_for_client(&identified.stream)) else {
+                    add(&self.shared.counters.strangers_refused, 1);
+                    return;
+                };
+                add(&self.shared.counters.sessions, 1);
+                connection::serve(Arc::clone(&self.shared), Arc::clone(&self.answers), place, identified).await;
+            }
+        }
+    }
+}
