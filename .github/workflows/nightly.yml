@@ -12,12 +12,28 @@ env:
   SQUALL_NIGHTLY: "1"
   SQUALL_SEEDS: "500"
 jobs:
+  # The slow steps of the script, which rarely fail.
+  check:
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          # The check of the public interface takes the last release from the history.
+          fetch-depth: 0
+      - run: env -u SQUALL_SEEDS -u SQUALL_NIGHTLY .ci/run nightly
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: nightly-check-failures
+          path: target/ci/failures/
+          if-no-files-found: ignore
   tests:
     runs-on: ubuntu-latest
     timeout-minutes: 350
     steps:
       - uses: actions/checkout@v4
-      - run: cargo test --release
+      - run: cargo test --release --config profile.release.package.squall-sim.opt-level=3
       - run: cargo test --release -p squall-peers
       - uses: actions/upload-artifact@v4
         if: failure()
