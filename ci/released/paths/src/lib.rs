@@ -1,6 +1,6 @@
 //! Names every released path. An error here means that a user's program no longer compiles, so restore the item.
 //!
-//! `../write` generates the list. Not here: the types of fields, of results, and of the arguments of plain functions.
+//! `../write` generates the lists. Not here: the types of fields, of results, and of the arguments of plain functions.
 
 #![allow(warnings, clippy::all, reason = "generated lines name deprecated items, and use nothing")]
 
@@ -57,14 +57,14 @@ macro_rules! call {
     };
 }
 
+#[cfg(not(feature = "mutants"))]
 include!("paths.in");
+
+#[cfg(feature = "mutants")]
+include!("mutants.in");
 
 // The generator leaves these types out, because they have a private bound.
 of!(squall_sim::run::Run<S, A> [S: squall_sim::Subject, A: squall_sim::arena::Arena<squall_raft::Node<S::Machine>>]
     has[finish, is_over, now_ns, step, tried]);
 of!(squall_sim::run::clients::Client<S> [S: squall_sim::Subject]
     has[close, is_asking, new, on_reminder, on_reply, on_wake, start, through_cluster_client, unanswered]);
-
-// Only these items need the feature.
-#[cfg(feature = "mutants")]
-module!(squall_checkers::mutants has[Bug, Mutant, Planted]);
