@@ -48,6 +48,12 @@ impl File {
     }
 }
 
+/// True if the path lies in the sources of one of the simulator's crates.
+#[must_use]
+pub fn is_in_simulator(path: &str) -> bool {
+    matches!(path.split('/').collect::<Vec<_>>()[..], ["sim", "src", ..] | ["sim", _, "src", ..])
+}
+
 /// All files, sorted by path.
 #[derive(Debug, Clone, Default)]
 pub struct Tree {

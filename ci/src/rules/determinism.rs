@@ -6,7 +6,7 @@
 
 use crate::finding::Finding;
 use crate::tokens::{Token, find, tokens};
-use crate::tree::{File, Tree};
+use crate::tree::{File, Tree, is_in_simulator};
 
 /// A kind of nondeterminism.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,13 +49,12 @@ const PATTERNS: &[(&str, Ban, &str)] = &[
 /// The bans for sources that determine a run.
 const ALL_OF_A_RUN: &[Ban] = &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Executors, Ban::Entropy, Ban::Outside, Ban::Floats];
 
-/// The bans for each folder. The first matching folder applies.
+/// The bans for each folder outside of the simulator. The first matching folder applies.
 const SCOPES: &[(&str, &[Ban])] = &[
     ("raft/src/server/", &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Runtime, Ban::Entropy, Ban::Outside]),
     ("raft/services/src/", &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Runtime, Ban::Entropy, Ban::Outside]),
     ("raft/src/", ALL_OF_A_RUN),
     ("checkers/src/", ALL_OF_A_RUN),
-    ("sim/src/", ALL_OF_A_RUN),
 ];
 
 /// An exception: the start of a path, the permitted bans, and the reason.
@@ -64,7 +63,11 @@ pub type Edge = (&'static str, &'static [Ban], &'static str);
 /// All exceptions. The list should shrink, and each entry must still be needed.
 pub const EDGES: &[Edge] = &[
     ("raft/services/src/mutants.rs", &[Ban::Outside], "the variable that names a planted bug, in builds for tests only"),
-    ("sim/src/systems/protocol/tasks.rs", &[Ban::Threads], "the free functions of a runtime find their node, during one call"),
+    (
+        "sim/core/src/systems/protocol/tasks.rs",
+        &[Ban::Threads],
+        "the free functions of a runtime find their node, during one call",
+    ),
     (
         "raft/src/server/native/mod.rs",
         &[Ban::Clock, Ban::Runtime, Ban::Entropy, Ban::Outside],
@@ -83,27 +86,23 @@ pub const EDGES: &[Edge] = &[
     ("raft/services/src/commit_log/local/folder.rs", &[Ban::Entropy, Ban::Outside], "a log in a real folder, and its identity"),
     ("checkers/src/mutants.rs", &[Ban::Threads], "the mutant of a test; only with the feature `mutants`"),
     (
-        "sim/src/systems/squall/madsim/",
+        "sim/core/src/systems/squall/madsim/",
         &[Ban::Executors],
         "madsim's executor, which runs tokio's traits and channels on one thread of the run",
     ),
-    ("sim/src/systems/squall/madsim/mod.rs", &[Ban::Threads], "asks whether a panic unwinds past it"),
-    ("sim/src/systems/squall/madsim/env.rs", &[Ban::Outside], "addresses of machines, which are names and no sockets"),
-    (
-        "sim/src/systems/squall/madsim/joins/mod.rs",
-        &[Ban::Outside],
-        "a test, which reads its seeds from the environment before it runs",
-    ),
-    ("sim/src/campaign/sweep.rs", &[Ban::Threads, Ban::Clock], "threads and CPU time between runs, never inside of one"),
-    ("sim/src/campaign/probes.rs", &[Ban::Threads], "threads for whole runs, whose results are taken in a fixed order"),
-    ("sim/src/campaign/apart.rs", &[Ban::Threads], "a thread for a whole run, which has no other"),
-    ("sim/src/campaign/panics.rs", &[Ban::Threads], "what a panic said, from the hook to the catch on the same thread"),
-    ("sim/src/run/disorder.rs", &[Ban::Unordered], "the planted nondeterminism that comparisons must find"),
-    ("sim/src/scenario/error.rs", &[Ban::Outside], "reads a scenario's file, or says what is wrong with it"),
+    ("sim/core/src/systems/squall/madsim/mod.rs", &[Ban::Threads], "asks whether a panic unwinds past it"),
+    ("sim/core/src/systems/squall/madsim/env.rs", &[Ban::Outside], "addresses of machines, which are names and no sockets"),
+    ("sim/src/campaign/sweep.rs", &[Ban::Threads], "threads between runs, never inside of one"),
+    ("sim/core/src/campaign/cpu.rs", &[Ban::Clock], "CPU time between runs, never inside of one"),
+    ("sim/src/campaign/in_order.rs", &[Ban::Threads], "threads for whole runs, whose results are taken in a fixed order"),
+    ("sim/core/src/campaign/apart.rs", &[Ban::Threads], "a thread for a whole run, which has no other"),
+    ("sim/core/src/campaign/panics.rs", &[Ban::Threads], "what a panic said, from the hook to the catch on the same thread"),
+    ("sim/core/src/run/disorder.rs", &[Ban::Unordered], "the planted nondeterminism that comparisons must find"),
+    ("sim/language/src/scenario/error.rs", &[Ban::Outside], "reads a scenario's file, or says what is wrong with it"),
     ("sim/src/scenario/load.rs", &[Ban::Outside], "scenarios are files, read before anything runs"),
     ("sim/src/seeds/", &[Ban::Outside], "records are files, written after a run and read before one"),
     ("sim/src/harness/mod.rs", &[Ban::Outside], "the arguments and the exit code of a user's test target"),
-    ("sim/src/harness/protocol.rs", &[Ban::Outside], "the exit code of a protocol's test target"),
+    ("sim/src/protocol.rs", &[Ban::Outside], "the exit code of a protocol's test target"),
     ("sim/src/harness/trials.rs", &[Ban::Outside], "the seeds of a user's tests, read before anything runs"),
     ("sim/src/main.rs", &[Ban::Outside], "the exit code"),
     (
@@ -126,6 +125,9 @@ pub fn has_no_floats(file: &File) -> Vec<Finding> {
 }
 
 fn uses(file: &File, wanted: impl Fn(Ban) -> bool) -> Vec<Finding> {
+    if scope(&file.path).is_empty() {
+        return Vec::new();
+    }
     let banned = |ban: Ban| wanted(ban) && scope(&file.path).contains(&ban) && !excepted(&file.path, ban);
     let hits = hits(file).into_iter().filter(|(_, ban, ..)| banned(*ban));
     hits.map(|(line, _, text, instead)| Finding::new(&file.path, line, format!("`{text}`"), instead)).collect()
@@ -150,6 +152,9 @@ pub fn stale_edges(tree: &Tree, edges: &[Edge]) -> Vec<Finding> {
 }
 
 fn scope(path: &str) -> &'static [Ban] {
+    if is_in_simulator(path) {
+        return ALL_OF_A_RUN;
+    }
     SCOPES.iter().find(|(folder, _)| path.starts_with(folder)).map_or(&[], |(_, bans)| bans)
 }
 

@@ -17,8 +17,26 @@ const ALLOWED: &[(&str, &[&str])] = &[
     // Likewise. Its tests name itself, to turn the services on, and put them under the storm.
     ("raft/services", &["squall-raft", "squall-checkers", "squall-services", "squall-sim"]),
     ("raft", &[]),
+    // The crates of the simulator, from the bottom up.
+    ("sim/allocator", &[]),
+    ("sim/entropy", &["squall-raft"]),
+    ("sim/language", &["squall-raft", "squall-checkers", "squall-entropy"]),
+    ("sim/core/unit", BELOW_CORE),
+    ("sim/core", BELOW_CORE),
     // Its tests name itself, to turn the harness on.
-    ("sim", &["squall-raft", "squall-ctl", "squall-checkers", "squall-sim"]),
+    (
+        "sim",
+        &[
+            "squall-raft",
+            "squall-ctl",
+            "squall-checkers",
+            "squall-allocator",
+            "squall-entropy",
+            "squall-language",
+            "squall-core",
+            "squall-sim",
+        ],
+    ),
     // This entry comes before `ci`, which contains its folder. It measures the product.
     ("ci/peers", &["squall-raft"]),
     // Likewise. Its findings stand without Squall, and its adapters use the simulator as any user does.
@@ -34,6 +52,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("ci/released/paths", &["squall-raft", "squall-ctl", "squall-services", "squall-checkers", "squall-sim"]),
     ("ci", &[]),
 ];
+
+const BELOW_CORE: &[&str] = &["squall-raft", "squall-checkers", "squall-entropy", "squall-language"];
 
 /// Simulators that override libc in every binary that links them.
 const ONLY_IN_SIM: &[&str] = &["madsim", "madsim-tokio", "turmoil"];
@@ -88,7 +108,7 @@ fn allowed(folder: &str) -> Option<&'static [&'static str]> {
 }
 
 fn bound_to_sim(folder: &str, package: &str) -> bool {
-    folder != "sim" && ONLY_IN_SIM.contains(&package)
+    !matches!(folder, "sim" | "sim/core" | "sim/core/unit") && ONLY_IN_SIM.contains(&package)
 }
 
 fn expected(folder: &str, allowed: &[&str]) -> String {

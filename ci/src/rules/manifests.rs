@@ -59,11 +59,12 @@ pub fn keeps_default_members(file: &File) -> Vec<Finding> {
         return members.map(|(line, _)| Finding::new(&file.path, line, "members of another workspace", expected)).collect();
     }
     let found: BTreeSet<_> = manifest.strings(&["workspace", "default-members"]).into_iter().collect();
-    if found == BTreeSet::from(["raft", "raft/ctl", "raft/services", "sim", "checkers"]) {
+    let members = manifest.strings(&["workspace", "members"]).into_iter();
+    if found == members.filter(|member| member.split('/').next() != Some("ci")).collect() {
         return Vec::new();
     }
     let line = manifest.get(&["workspace", "default-members"]).map_or(1, |(line, _)| line);
-    vec![Finding::new(&file.path, line, format!("default-members {found:?}"), "raft, raft/ctl, raft/services, sim and checkers")]
+    vec![Finding::new(&file.path, line, format!("default-members {found:?}"), "all members outside of `ci`")]
 }
 
 /// Checks that features which change runs can be enabled only on the command line, and never by a dependency. Cargo unifies

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use crate::finding::Finding;
 use crate::tokens::{Kind, closing, tokens};
-use crate::tree::{File, Tree};
+use crate::tree::{File, Tree, is_in_simulator};
 
 const FOLDER: &str = "sim/scenarios/";
 
@@ -54,7 +54,7 @@ fn lists(file: &File, names: &BTreeSet<&str>) -> Vec<Finding> {
     let expected = "the bundled scenarios as `sim/build.rs` finds them";
     let opens = tokens.iter().enumerate().filter(|(_, token)| token.kind == Kind::Mark && token.text == "[");
     let lists = opens.map(|(at, token)| (token.line, named(at, closing(&tokens, at)).len()));
-    let is_product = file.path.starts_with("sim/src/");
+    let is_product = is_in_simulator(&file.path);
     let is_registry = |count: usize| count >= NAMES_IN_LIST && (is_product || count * 2 > names.len());
     let listed = lists.filter(|(_, count)| is_registry(*count));
     let found = |count: usize| format!("a list of {count} scenarios");

@@ -1,10 +1,10 @@
-//! The simulator knows the nodes of our engine only in `sim/src/systems/squall`. Everything else there works for any system.
+//! The simulator knows the nodes of our engine only in `sim/core/src/systems/squall`. Everything else there works for any system.
 //!
 //! Not here: the directions between crates ([`super::directions`]).
 
 use crate::finding::Finding;
 use crate::tokens::{Token, tokens};
-use crate::tree::File;
+use crate::tree::{File, is_in_simulator};
 
 /// The modules of `squall-raft` with the vocabulary that all systems share.
 const SHARED: &[&str] = &["process", "types", "hash_encoding", "digest", "shared"];
@@ -14,18 +14,19 @@ const SHARED_NAMES: &[&str] = &["RoleKind", "Configuration", "ConfigurationError
 
 /// The sources that may know the engine, by the start of their paths, each with its reason.
 const EXCEPTIONS: &[(&str, &str)] = &[
-    ("sim/src/systems/squall/", "the engine as a system"),
-    ("sim/src/harness/", "a user's state machine runs on the engine"),
-    ("sim/src/deprecated.rs", "released names"),
-    ("sim/src/scenario/engine.rs", "scenario files have the engine's settings"),
-    ("sim/src/scenario/check.rs", "the bounds of those settings"),
-    ("sim/src/scenario/fault/message_kind.rs", "scenario files name the engine's kinds of messages"),
-    ("sim/src/run/clients/mod.rs", "the default type of request in the released `ClientAction`"),
+    ("sim/core/src/systems/squall/", "the engine as a system"),
+    ("sim/core/src/systems/application/", "a user's state machine runs on the engine"),
+    ("sim/src/harness/", "the test target of that state machine"),
+    ("sim/core/src/deprecated.rs", "released names"),
+    ("sim/language/src/scenario/engine.rs", "scenario files have the engine's settings"),
+    ("sim/language/src/scenario/check.rs", "the bounds of those settings"),
+    ("sim/language/src/scenario/fault/message_kind.rs", "scenario files name the engine's kinds of messages"),
+    ("sim/core/src/run/clients/mod.rs", "the default type of request in the released `ClientAction`"),
     (
-        "sim/src/disk/",
+        "sim/core/src/disk/",
         "the trait of a `Volume`, the zeros that a log writes ahead, and the segment in the released `DiskFault::RotIn`",
     ),
-    ("sim/src/world/fold.rs", "the same zeros, which are hashed by their length"),
+    ("sim/core/src/world/fold.rs", "the same zeros, which are hashed by their length"),
     ("sim/src/cli/bugs.rs", "the engine's mutants"),
 ];
 
@@ -33,7 +34,7 @@ const EXCEPTIONS: &[(&str, &str)] = &[
 #[must_use]
 pub fn knows_no_engine(file: &File) -> Vec<Finding> {
     let is_excepted = EXCEPTIONS.iter().any(|(start, _)| file.path.starts_with(start)) || file.path.ends_with("tests.rs");
-    if !file.path.starts_with("sim/src/") || !file.has_extension("rs") || is_excepted {
+    if !is_in_simulator(&file.path) || !file.has_extension("rs") || is_excepted {
         return Vec::new();
     }
     let code = file.text().split("\n#[cfg(test)]\nmod tests {").next().unwrap_or_default();
@@ -45,7 +46,7 @@ pub fn knows_no_engine(file: &File) -> Vec<Finding> {
         "systems" => word(at + 3) == "squall" && (at < 5 || word(at - 5) != "pub"),
         _ => false,
     };
-    let expected = "a hook of `System`: only `sim/src/systems/squall` knows the engine";
+    let expected = "a hook of `System`: only `sim/core/src/systems/squall` knows the engine";
     let finding = |(at, token): (usize, &Token)| {
         Finding::new(&file.path, token.line, format!("`{}::{}`", token.text, word(at + 3)), expected)
     };

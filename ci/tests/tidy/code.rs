@@ -82,8 +82,10 @@ fn runs_are_deterministic() {
             CORE,
             "raft/src/server/peers/peer.rs",
             "checkers/src/lib.rs",
-            "sim/src/world/mod.rs",
-            "sim/src/systems/squall/madsim/env.rs",
+            "sim/entropy/src/lib.rs",
+            "sim/src/shrink/mod.rs",
+            "sim/core/src/world/mod.rs",
+            "sim/core/src/systems/squall/madsim/env.rs",
         ] {
             assert!(!lines(determinism::is_deterministic, path, case).is_empty(), "{path}: {case}");
         }
@@ -93,7 +95,11 @@ fn runs_are_deterministic() {
     }
     assert_eq!(lines(determinism::is_deterministic, CORE, "use std::fs;"), [1], "the engine has no files");
     assert_eq!(lines(determinism::is_deterministic, "sim/src/scenario/load.rs", "use std::fs;"), NONE);
-    assert_eq!(lines(determinism::is_deterministic, "sim/src/world/mod.rs", "use std::env;"), [1], "a run has no environment");
+    assert_eq!(
+        lines(determinism::is_deterministic, "sim/core/src/world/mod.rs", "use std::env;"),
+        [1],
+        "a run has no environment"
+    );
     let close = "// A HashMap or Instant::now()\nuse rand_chacha::ChaCha8Rng;\nconst X: &str = \"std::thread\";\n";
     assert_eq!(lines(determinism::is_deterministic, CORE, close), NONE);
 }
@@ -120,7 +126,7 @@ fn the_driver_reaches_the_machine_through_its_env_only() {
 #[test]
 fn decisions_count_in_integers() {
     for case in ["fn f(x: f64) {}", "const X: u64 = 3 as f32 as u64;", "fn f() { g(1.5); }", "fn f() { g(1e3); }"] {
-        assert_eq!(lines(determinism::has_no_floats, "sim/src/world/mod.rs", case), [1], "{case}");
+        assert_eq!(lines(determinism::has_no_floats, "sim/core/src/world/mod.rs", case), [1], "{case}");
         assert_eq!(lines(determinism::has_no_floats, "sim/benches/world.rs", case), NONE, "{case}");
     }
     let close = "fn f() { x.0.1 + 0xfe + 1_000_u64 + 0b1 + 7usize + 1_isize; a[1..2]; g(\"1.5\", '.') }";
@@ -165,7 +171,7 @@ fn sources_know_only_the_crates_below_them() {
 
 #[test]
 fn only_one_folder_of_the_simulator_knows_the_engine() {
-    let (rule, path) = (squall_ci::rules::systems::knows_no_engine, "sim/src/run/mod.rs");
+    let (rule, path) = (squall_ci::rules::systems::knows_no_engine, "sim/core/src/run/mod.rs");
     for bad in [
         "use squall_raft::node::Node;",
         "use squall_raft::{node::Node, types::NodeId};",
@@ -174,7 +180,7 @@ fn only_one_folder_of_the_simulator_knows_the_engine() {
         "use crate::systems::squall::judge::Judge;",
     ] {
         assert_eq!(lines(rule, path, bad), [1], "{bad}");
-        assert_eq!(lines(rule, "sim/src/systems/squall/mod.rs", bad), NONE, "{bad}");
+        assert_eq!(lines(rule, "sim/core/src/systems/squall/mod.rs", bad), NONE, "{bad}");
     }
     for good in [
         "use squall_raft::types::{NodeId, Term};",

@@ -16,6 +16,10 @@ fn manifests_follow_the_directions() {
         ("raft/Cargo.toml", "[target.'cfg(unix)'.dependencies]\nsquall-sim.workspace = true\n"),
         ("checkers/Cargo.toml", "[build-dependencies]\nsquall-raft.workspace = true\n"),
         ("checkers/Cargo.toml", "[dependencies.squall-raft]\nworkspace = true\n"),
+        ("sim/entropy/Cargo.toml", "[dependencies]\nsquall-language.workspace = true\n"),
+        ("sim/language/Cargo.toml", "[dev-dependencies]\nsquall-core.workspace = true\n"),
+        ("sim/language/Cargo.toml", "[dependencies]\nmadsim = \"0.2\"\n"),
+        ("sim/core/Cargo.toml", "[dev-dependencies]\nsquall-sim.workspace = true\n"),
         ("sim/Cargo.toml", "[dev-dependencies]\nsquall-ci.workspace = true\n"),
         ("raft/fuzz/Cargo.toml", "[dependencies]\nsquall-sim = { path = \"../../sim\" }\n"),
         ("raft/fuzz/Cargo.toml", "[dependencies]\nmadsim = \"0.2\"\n"),
@@ -71,12 +75,12 @@ fn profiles_check_overflow() {
 #[test]
 fn automation_stays_out_of_the_default_members() {
     let rule = manifests::keeps_default_members;
-    let with = |more: &str| {
-        format!("[workspace]\ndefault-members = [\"raft\", \"raft/ctl\", \"raft/services\", \"sim\", \"checkers\"{more}]\n")
-    };
-    assert_eq!(lines(rule, "Cargo.toml", &with("")), NONE);
-    assert_eq!(lines(rule, "Cargo.toml", &with(", \"ci\"")), [2]);
-    assert_eq!(lines(rule, "Cargo.toml", "[workspace]\n"), [1]);
+    let with =
+        |more: &str| format!("[workspace]\ndefault-members = ['raft'{more}]\nmembers = ['raft', 'sim', 'ci', 'ci/storm']\n");
+    assert_eq!(lines(rule, "Cargo.toml", &with(", 'sim'")), NONE);
+    assert_eq!(lines(rule, "Cargo.toml", &with("")), [2]);
+    assert_eq!(lines(rule, "Cargo.toml", &with(", 'sim', 'ci'")), [2]);
+    assert_eq!(lines(rule, "Cargo.toml", "[workspace]\nmembers = ['raft']\n"), [1]);
     assert_eq!(lines(rule, "raft/fuzz/Cargo.toml", "[workspace]\n"), NONE, "a package alone");
     assert_eq!(lines(rule, "raft/fuzz/Cargo.toml", "[workspace]\nmembers = [\"a\"]\n"), [2]);
 }
