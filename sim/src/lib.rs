@@ -17,21 +17,31 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! A seed and a [`scenario`] make a [`plan`]. A [`run`] carries the plan out in an [`arena`], such as the [`world`]. A [`campaign`]
+//! A seed and a [`scenario`] make a [`plan`]. A [`run`] carries the plan out in an [`arena`]. A [`campaign`]
 //! has many runs. The package's `README.md` is the guide, and its folder `docs` has the reference.
 
+// The docs show what the guides use, and the types in its signatures. All other paths stay, because they were released.
 pub mod scenario;
+
+pub mod plan;
+
+pub mod arena;
+
+pub mod run;
 
 pub mod campaign;
 
+#[doc(hidden)]
 pub mod seeds;
 
 #[cfg(feature = "cli")]
 mod shrink;
 
+#[doc(hidden)]
 pub mod page;
 
 #[cfg(feature = "cli")]
+#[doc(hidden)]
 pub mod cli;
 
 #[cfg(feature = "harness")]
@@ -40,17 +50,24 @@ mod harness;
 #[cfg(feature = "harness")]
 pub mod protocol;
 
-pub use campaign::single::{How, Judged, judge};
-pub use disk::Volume;
 #[cfg(feature = "harness")]
+#[doc(inline)]
 pub use harness::{Draw, Storm, Testable, subject_main};
-pub use plan::Plan;
-pub use run::clients::subject::{Ask, Subject};
-pub use scenario::Scenario;
+#[doc(inline)]
+pub use squall_core::campaign::single::{How, Judged, judge};
+#[doc(inline)]
+pub use squall_core::disk::Volume;
+#[doc(inline)]
+pub use squall_core::run::subject::{Ask, Subject};
 #[cfg(feature = "cli")]
 use squall_core::story;
 use squall_core::system;
-pub use squall_core::{arena, clock, disk, network, run, world};
+#[doc(hidden)]
+pub use squall_core::{clock, disk, network, world};
+#[doc(hidden)]
 pub use squall_entropy as entropy;
 use squall_language::extras;
-pub use squall_language::plan;
+#[doc(inline)]
+pub use squall_language::plan::Plan;
+#[doc(inline)]
+pub use squall_language::scenario::Scenario;

@@ -39,6 +39,7 @@ use std::panic::Location;
 use std::process::ExitCode;
 
 use squall_core::systems::protocol::guarded;
+#[doc(inline)]
 pub use squall_core::systems::protocol::{
     Answer, Capability, Id, Ids, Io, Operation, Order, Protocol, Replica, Reports, Request, RoleKind, Store, system, tasks,
 };

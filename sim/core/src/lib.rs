@@ -2,6 +2,7 @@
 //!
 //! This crate is an inner part of `squall-sim`, whose paths are the public ones. It is optimised, because campaigns spend their
 //! time here. Generic code is compiled by the crate that names its types, so each bundled system leaves as a trait object.
+#![allow(rustdoc::private_intra_doc_links, reason = "no page shows the inner modules, whose readers see private items too")]
 #![cfg_attr(
     feature = "harness",
     expect(
@@ -10,26 +11,37 @@
     )
 )]
 
+// Items are hidden only in the docs of this crate, so that `squall-sim` can show them and `missing_docs` still applies.
+#[cfg_attr(doc, doc(hidden))]
 pub mod clock;
 
 mod events;
 
+#[cfg_attr(doc, doc(hidden))]
 pub mod network;
 
+#[cfg_attr(doc, doc(hidden))]
 pub mod disk;
 
+#[cfg_attr(doc, doc(hidden))]
 pub mod world;
 
+#[cfg_attr(doc, doc(hidden))]
 pub mod arena;
 
+#[cfg_attr(doc, doc(hidden))]
 pub mod run;
 
+#[cfg_attr(doc, doc(hidden))]
 pub mod system;
 
+#[cfg_attr(doc, doc(hidden))]
 pub mod systems;
 
+#[cfg_attr(doc, doc(hidden))]
 pub mod campaign;
 
+#[cfg_attr(doc, doc(hidden))]
 pub mod story;
 
 mod deprecated;

@@ -1,11 +1,14 @@
 //! The source of every random decision of a run: one 64-bit seed.
 //!
 //! There are two kinds of draws. *Streams* (ChaCha8) serve owners that draw in an order of their own: a client, a boot,
-//! the swarm. If the order can shift between two variants of a run, draws are *stateless*: [`v1::mix`] of a key and the
+//! the swarm. If the order can shift between two variants of a run, draws are *stateless*: `v1::mix` of a key and the
 //! subject of the draw. A removed fault or message then leaves every other draw unchanged.
 //!
-//! Not here: the decisions that use the draws. Read next: [`v1`], which never changes.
+//! This crate is an inner part of `squall-sim`, whose paths are the public ones.
+//! Not here: the decisions that use the draws. Read next: `v1`, which never changes.
 
+// Items are hidden only in the docs of this crate, so that `squall-sim` can show them and `missing_docs` still applies.
+#[cfg_attr(doc, doc(hidden))]
 pub mod v1;
 
 use rand_chacha::ChaCha8Rng;
@@ -14,6 +17,7 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 /// The owner of a key or a stream. The number is part of every recorded seed: never reuse one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u64)]
+#[cfg_attr(doc, doc(hidden))]
 pub enum Owner {
     /// The choices of the swarm, and every drawn setting of a plan.
     Plan = 1,
@@ -39,6 +43,7 @@ pub enum Owner {
 
 /// The seed of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[cfg_attr(doc, doc(hidden))]
 pub struct Entropy {
     seed: u64,
 }
@@ -79,6 +84,7 @@ impl Entropy {
 /// assert_ne!(mine.u64(), other.u64());
 /// ```
 #[derive(Clone, Debug)]
+#[cfg_attr(doc, doc(hidden))]
 pub struct Stream {
     rng: ChaCha8Rng,
 }

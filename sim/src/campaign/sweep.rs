@@ -1,19 +1,22 @@
 //! A sweep: hands jobs to workers and adds up the results.
 //!
 //! A run that passed leaves only its numbers. The sums do not depend on the order in which runs end, and failures are
-//! sorted by job. Read next: [`super::tally`], the sums.
+//! sorted by job. Read next: [`Tally`], the sums.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+#[doc(hidden)]
 pub use squall_core::campaign::cpu::{cpu_ns, process_cpu_ns};
 
 use super::panics;
 use super::single::{How, Judged, Ran};
+#[doc(inline)]
 pub use super::system::Named;
 use super::system::{AnySystem, key_value};
+#[doc(hidden)]
 pub use super::tally::{RUNS_FOR_MARKS, Tally, UNAVAILABLE_ONE_IN, Untried};
 use super::vacuity::{self, SEARCHED_RUNS_MAX};
 use super::verdict::{Failure, Verdict};

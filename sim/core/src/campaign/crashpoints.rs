@@ -15,7 +15,7 @@
 //! survives. During recoveries the power fails, during the operation and after it. Every operation is tried. The
 //! unsynced data that survive a power loss are drawn, and differ from point to point.
 //!
-//! Not here: the plan of a scenario ([`crate::plan`]); the command line ([`crate::cli`]).
+//! Not here: the plan of a scenario ([`crate::plan`]); the command line.
 
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};

@@ -10,7 +10,7 @@ pub struct Options {
     /// The most configurations that the linearizability checker may explore. The limit is lower if more than 64
     /// operations are in flight on one key.
     pub search_max: u64,
-    /// Keeps the clients' history as text, for [`Outcome::history`].
+    /// Keeps the clients' history as text, for [`Outcome::history`](super::finish::Outcome::history).
     pub history: bool,
 }
 

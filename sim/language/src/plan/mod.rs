@@ -168,7 +168,7 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// The number of the stream that resolves its targets: [`crate::entropy::Owner::Target`].
+    /// The number of the stream that resolves its targets.
     #[must_use]
     pub fn key(&self) -> u64 {
         let mut fold = Fold::new();

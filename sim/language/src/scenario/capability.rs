@@ -1,7 +1,7 @@
 //! Capabilities of arenas: the faults and the weather that they can produce.
 //!
 //! Not every arena has all capabilities. For example, a stream cannot lose a single message. Each fault names the capabilities
-//! that it uses, and each mark those that it depends on. Not here: the capabilities of each arena ([`crate::arena::kind`]).
+//! that it uses, and each mark those that it depends on. Not here: the capabilities of each arena (`ArenaKind`).
 
 use std::collections::BTreeSet;
 

@@ -51,6 +51,7 @@ impl Path {
 
     /// The steps, beginning with the outermost.
     #[must_use]
+    #[doc(hidden)]
     pub fn steps(&self) -> &[Step] {
         &self.0
     }

@@ -1,6 +1,4 @@
 //! The end of a run: the clients' history, and the outcome.
-//!
-//! Not here: the checks during the run ([`Judge`](crate::run::Judge)). Read next: [`crate::campaign`], which adds outcomes up.
 
 use std::collections::BTreeMap;
 

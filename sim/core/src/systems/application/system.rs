@@ -165,6 +165,7 @@ impl LogJudge<Texts> for OwnSubject {
 }
 
 /// Describes commands and answers, which are RON texts. It judges nothing, because the order of the log makes a search needless.
+/// It is a [`Model`] because the released [`Subject`], [`LogJudge`] and `ClientContext` take the types of a history from one.
 #[derive(Clone, Copy)]
 pub(super) struct Texts;
 

@@ -1,7 +1,7 @@
 //! The vocabulary of faults: effects, triggers and targets. Scenarios and plans share it.
 //!
 //! One row of the table ([`What`]) contains all properties of a kind of fault, except its effect.
-//! Not here: the resolution of targets and the effects of faults ([`crate::run::faults`]).
+//! Not here: the resolution of targets and the effects of faults (`squall_core::run::faults`).
 //! Read next: [`super::schema`], which contains faults.
 
 mod columns;
