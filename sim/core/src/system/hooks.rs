@@ -3,7 +3,6 @@
 //! Not here: what a hook may see and do ([`Context`]), and the events of the arena ([`super::Judging`]).
 
 use squall_checkers::liveness::Demand;
-use squall_checkers::recoverability::GaveUp;
 use squall_checkers::violation::Verdict;
 use squall_raft::membership::Configuration;
 use squall_raft::types::NodeId;
@@ -50,7 +49,7 @@ pub enum Proposal<'a> {
     /// Start a node now. The system may change its disk first.
     Start(NodeId),
     /// Judge a halt, and restart the node. A system refuses if the node is right to stay down, whatever its disk did.
-    Restart(&'a GaveUp),
+    Restart(NodeId),
     /// Let the clients of a healed cluster begin no more operations.
     StopClients,
     /// End the run, because the clients have stopped and all demands are met.

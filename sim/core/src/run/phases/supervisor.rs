@@ -77,7 +77,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 
     /// Judges a process that ended itself, and plans its restart.
     fn halted(&mut self, gave_up: &GaveUp, observer: &mut Watcher<'_, S>) {
-        if !self.propose(Proposal::Restart(gave_up), observer) {
+        if !self.propose(Proposal::Restart(NodeId(gave_up.node)), observer) {
             return;
         }
         // If the arena does not show what disks have promised, only an anomaly in this boot is a valid reason.

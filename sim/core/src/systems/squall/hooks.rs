@@ -192,9 +192,9 @@ impl<S: Subject> Hooks<S> for EngineHooks<S> {
         match proposal {
             Proposal::DiskFault(node, fault) => self.admit_beside_slips(node, fault),
             Proposal::Start(node) => self.prepare_folder(cx, node),
-            Proposal::Restart(halt) => {
-                let is_replaced = self.is_renewed_twice(cx, NodeId(halt.node), &halt.reason);
-                self.slips.impostors.extend(is_replaced.then_some(halt.node));
+            Proposal::Restart(node) => {
+                let is_replaced = self.is_renewed_twice(cx, node);
+                self.slips.impostors.extend(is_replaced.then_some(node.0));
                 !is_replaced
             }
             Proposal::StopClients => true,

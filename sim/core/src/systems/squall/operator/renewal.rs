@@ -79,10 +79,10 @@ impl<S: Subject> EngineHooks<S> {
 
     /// True if a member halts because a late copy of its order has renewed it a second time. The order's condition cannot prevent
     /// that for the first renewal of a cluster, because members without incarnations stand for all with the same roles.
-    pub(crate) fn is_renewed_twice(&self, cx: &Context<'_, S>, node: NodeId, reason: &str) -> bool {
+    pub(crate) fn is_renewed_twice(&self, cx: &mut Context<'_, S>, node: NodeId) -> bool {
         let is_later = |members: &Configuration| members.incarnation(node) > Incarnation(1);
-        cx.judge.nodes.incarnation(node.0) == Incarnation(1)
-            && reason.contains("was renewed")
+        cx.judge.outdated.remove(&node.0)
+            && cx.judge.nodes.incarnation(node.0) == Incarnation(1)
             && self.configurations(cx).iter().any(is_later)
     }
 
