@@ -16,7 +16,7 @@
 //!
 //! The third class is prevented where it would happen, in the power loss and the damage code of [`crate::disk`],
 //! because they know the bytes. This module does the arithmetic of the second class. A pure function. Not here: which
-//! nodes are damaged (`run::phases::supervisor`).
+//! nodes are damaged (`run::context::health`).
 
 use squall_raft::membership::Configuration;
 use squall_raft::types::NodeId;

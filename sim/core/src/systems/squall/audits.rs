@@ -86,7 +86,7 @@ impl<S: Subject> EngineHooks<S> {
     }
 
     /// Nodes with the same entry know the same members there. A node with wrong ones does harm only in a rare partition.
-    fn audit_members(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
+    fn audit_members(&self, cx: &mut Context<'_, S>, node: NodeId) {
         let own = |process: &Node<S::Machine>| {
             // Before its first entry, a node has only the members of its settings, and an operator may have edited those.
             let core = knowing_members(process).filter(|core| core.log().last().index > LogIndex(0))?;
@@ -112,13 +112,13 @@ impl<S: Subject> EngineHooks<S> {
     }
 
     /// Counts a drill, and returns the time on the node's clock. `None` if the node is down, or the run has no drills.
-    fn begin_drill(&mut self, cx: &mut Context<'_, S>, node: NodeId) -> Option<LocalTime> {
+    fn begin_drill(&self, cx: &mut Context<'_, S>, node: NodeId) -> Option<LocalTime> {
         let is_wanted = self.subject.has_drills() && PlanExtras::of(cx.plan).drills;
         cx.local_now(node).filter(|_| is_wanted).inspect(|_| cx.judge.sight.marks.hit(Mark::Drilled))
     }
 
     /// Lets a copy of a node's core hear forged messages.
-    fn drill_forgeries(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
+    fn drill_forgeries(&self, cx: &mut Context<'_, S>, node: NodeId) {
         let Some(now) = self.begin_drill(cx, node) else { return };
         let drill = |process: &Node<S::Machine>| forgeries::judge(process.core()?, settings::cluster(cx.plan), now).err();
         if let Some(error) = cx.with_process(node, drill).flatten() {
@@ -127,7 +127,7 @@ impl<S: Subject> EngineHooks<S> {
     }
 
     /// Lets copies of a node's core meet what could happen next.
-    fn rehearse(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
+    fn rehearse(&self, cx: &mut Context<'_, S>, node: NodeId) {
         let Some(now) = self.begin_drill(cx, node) else { return };
         let facts = rehearsals::Facts {
             cluster: settings::cluster(cx.plan),
@@ -147,7 +147,7 @@ impl<S: Subject> EngineHooks<S> {
     }
 
     /// Judges what must hold at the instant of an event.
-    fn audit_moment(&mut self, cx: &mut Context<'_, S>, node: NodeId, observation: Observation) {
+    fn audit_moment(&self, cx: &mut Context<'_, S>, node: NodeId, observation: Observation) {
         if let Observation::Recovered { .. } = observation {
             let restored = cx.with_process(node, |process| Some(file_name(process.core()?.snapshot()))).flatten();
             audit_synced(cx, node, |file| matches!(Owner::of(file), Owner::Segment(_)) || restored.as_ref() == Some(file));
@@ -185,7 +185,7 @@ impl<S: Subject> EngineHooks<S> {
     }
 
     /// The node whose turn it is. The leader has every other one.
-    fn take_audit_turn(&mut self, cx: &mut Context<'_, S>) -> u64 {
+    fn take_audit_turn(&mut self, cx: &Context<'_, S>) -> u64 {
         let number = self.audit_turn.number + 1;
         let node = cx.judge.sight.cluster.leader().filter(|_| number.is_multiple_of(2)).unwrap_or(1 + number / 2 % cx.plan.nodes);
         let entries =

@@ -22,7 +22,7 @@ pub(super) fn empty<S: Subject>(plan: &Plan, subject: &S) -> S::Machine {
 
 impl<S: Subject> EngineHooks<S> {
     /// Copies the state that each node has persisted.
-    pub(super) fn copy_databases(&mut self, cx: &mut Context<'_, S>) {
+    pub(super) fn copy_databases(&mut self, cx: &Context<'_, S>) {
         for node in cx.node_ids().filter(|_| cx.plan.engine.database) {
             let copy = |process: &Node<S::Machine>| self.subject.after_crash(process.applier()?.machine());
             let earlier = cx.take_persisted(node);

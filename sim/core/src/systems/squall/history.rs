@@ -5,7 +5,7 @@
 use squall_checkers::history::History;
 
 use super::judge::Judge;
-use super::log_order::{LogJudge, Placed, respects_real_time};
+use super::log_order::{Placed, respects_real_time};
 use super::subject::Subject;
 use crate::run::clients::Source;
 use crate::run::clients::all::Clients;

@@ -86,7 +86,7 @@ impl<S: Subject> EngineHooks<S> {
     }
 
     /// Updates the tenure. Terms only rise, so the same leader in the same term has led without a break.
-    fn follow_tenure(&mut self, cx: &mut Context<'_, S>) {
+    fn follow_tenure(&mut self, cx: &Context<'_, S>) {
         let now_ns = cx.now_ns();
         let tenure = self.agreed_leader(cx).map(|(term, leader)| Tenure { leader, term, since_ns: now_ns });
         let same = |before: &Tenure| tenure.is_some_and(|now| (now.leader, now.term) == (before.leader, before.term));
@@ -95,7 +95,7 @@ impl<S: Subject> EngineHooks<S> {
 
     /// Tells clients of a leader that has none of their nodes among its members. A change that was ordered before the healing
     /// may remove the whole core, and a removed node knows no leader.
-    fn tell_clients_of_leader(&mut self, cx: &mut Context<'_, S>) {
+    fn tell_clients_of_leader(&self, cx: &mut Context<'_, S>) {
         let Some(leader) = self.tenure.map(|tenure| NodeId(tenure.leader)) else { return };
         let members = self.members_of(cx, leader);
         // The followers of an older leader may send their readers to it.

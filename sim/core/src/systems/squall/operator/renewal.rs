@@ -2,7 +2,7 @@
 //!
 //! Until such a member votes again, the cluster has one copy of the log less. So its disk counts as damaged for that time: the
 //! atlas forbids further losses that no cluster survives, and no progress is demanded of the member.
-//! Not here: the change itself, which is the engine's work; disks that stay lost (`run::phases::supervisor`).
+//! Not here: the change itself, which is the engine's work; disks that stay lost (`run::context::health`).
 
 use squall_raft::membership::{Change, Configuration};
 use squall_raft::node::Node;
@@ -31,7 +31,7 @@ pub(crate) enum Renewal {
 
 impl<S: Subject> EngineHooks<S> {
     /// Notes that a node has lost its disk, unless the atlas has forbidden it.
-    pub(crate) fn lose(&mut self, cx: &mut Context<'_, S>, node: u64) {
+    pub(crate) fn lose(&mut self, cx: &Context<'_, S>, node: u64) {
         if cx.with_disk(NodeId(node), Disk::is_wiped).unwrap_or(false) {
             // No message may reach it that was meant for what it was, so every configuration counts, committed or not.
             let known = self.configurations(cx);

@@ -130,7 +130,7 @@ impl<S: Subject> EngineHooks<S> {
     }
 
     /// Notes a slip for the next start of a node. Its backup is the newest one that is old enough, or else the oldest one.
-    pub(crate) fn plan_slip(&mut self, cx: &mut Context<'_, S>, node: NodeId, fault: u32, slip: Slip) {
+    pub(crate) fn plan_slip(&mut self, cx: &Context<'_, S>, node: NodeId, fault: u32, slip: Slip) {
         let now_ns = cx.now_ns();
         let backup = match slip {
             Slip::Backup(Nanos(0)) => self.folder(cx, node),

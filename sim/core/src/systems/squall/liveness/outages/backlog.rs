@@ -25,7 +25,7 @@ pub(super) struct Backlog {
 
 impl<S: Subject> EngineHooks<S> {
     /// Adds the new writes to the backlogs, and takes off what each node could get in a span of time.
-    pub(super) fn work_off_backlogs(&mut self, cx: &mut Context<'_, S>, new: (u64, u64), span_ns: u64) {
+    pub(super) fn work_off_backlogs(&mut self, cx: &Context<'_, S>, new: (u64, u64), span_ns: u64) {
         let leader = cx.judge.sight.cluster.leader().map(NodeId);
         let members = leader.filter(|_| cx.judge.nodes.has_regrouped).map(|leader| self.members_of(cx, leader));
         let snapshots = leader.and_then(|leader| cx.with_process(leader, Node::snapshots_under_way)).unwrap_or_default();
