@@ -2,9 +2,7 @@
 
 use std::process::ExitCode;
 
-/// Runs are full of small, short-lived allocations: 4 % of their time is had back here.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+use squall_allocator as _;
 
 fn main() -> ExitCode {
     squall_sim::cli::main()

@@ -13,9 +13,7 @@ use criterion::Criterion;
 
 use self::cpu::{CpuTime, Samples};
 
-/// The allocator of the `squall` binary.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+use squall_allocator as _;
 
 fn main() {
     let mut criterion = Criterion::default()

@@ -16,6 +16,7 @@ mod hunts;
 mod interrupt;
 mod lost_output;
 mod orders;
+mod readme;
 mod records;
 mod revive;
 mod run;

@@ -1,8 +1,6 @@
-//! The library from outside, with one module per subject. All tests share one binary, because each binary compiles the engine,
-//! the world and the checkers again, which takes longer than its tests.
+//! The library from outside, with one module per subject.
 //!
-//! Not here: the `squall` binary (`cli/`), scenarios and records as tests (`scenarios.rs`, `bundled_runs.rs`, `seeds.rs`),
-//! tests that need their own process (`panics.rs`).
+//! Not here: the `squall` binary (`cli/`), scenarios and records as tests (`scenarios/`, `seeds.rs`).
 
 mod arena_madsim;
 mod campaign;
@@ -16,6 +14,7 @@ mod joins;
 mod light_snapshots;
 mod link_faults;
 mod liveness;
+mod panics;
 mod records;
 mod recoverability;
 mod scenario_bundled;

@@ -111,15 +111,18 @@ pub(crate) struct Issued {
 
 /// A completed operation.
 #[derive(Debug)]
-pub(crate) struct Completed {
+#[doc(hidden)]
+pub struct Completed {
     pub(crate) issued: Issued,
-    pub(crate) result: Result<DiskReply, DiskError>,
+    #[doc(hidden)]
+    pub result: Result<DiskReply, DiskError>,
     /// The anomaly, if there was one.
     pub(crate) touch: Option<DiskAnomaly>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Device {
+#[doc(hidden)]
+pub struct Device {
     pub(crate) key: u64,
     weather: DiskWeather,
     disk: Disk,
@@ -139,7 +142,8 @@ pub(crate) struct Device {
 }
 
 impl Device {
-    pub(crate) fn new(key: u64, weather: DiskWeather) -> Self {
+    #[doc(hidden)]
+    pub fn new(key: u64, weather: DiskWeather) -> Self {
         Self {
             key,
             weather,
@@ -174,7 +178,8 @@ impl Device {
         &self.disk
     }
 
-    pub(crate) fn begin_boot(&mut self, boot: u32) {
+    #[doc(hidden)]
+    pub fn begin_boot(&mut self, boot: u32) {
         debug_assert!(self.queue.is_empty());
         self.next = Stamp { boot, ordinal: 0 };
         (self.done, self.break_before, self.executed_at_crash) = (0, None, None);
@@ -219,7 +224,8 @@ impl Device {
     }
 
     /// Queues an operation. True if it is in progress now, so that its completion must be scheduled.
-    pub(crate) fn issue(&mut self, op: OpId, what: DiskOp) -> bool {
+    #[doc(hidden)]
+    pub fn issue(&mut self, op: OpId, what: DiskOp) -> bool {
         // Built in place, to save a move (see `Effects::push_with`).
         self.queue.extend(std::iter::once_with(|| Issued { op, what, stamp: self.next }));
         self.next.ordinal += 1;
@@ -246,7 +252,8 @@ impl Device {
 
     /// Executes the operation in progress. The bytes of a write move to the disk and are missing in the result.
     #[inline(always)] // It has one caller, which takes the parts.
-    pub(crate) fn complete(&mut self) -> Option<Completed> {
+    #[doc(hidden)]
+    pub fn complete(&mut self) -> Option<Completed> {
         let at = std::mem::take(&mut self.serving);
         let mut issued = if at == 0 { self.queue.pop_front() } else { self.queue.remove(at) }?;
         self.done += 1;
@@ -314,7 +321,8 @@ impl Device {
     }
 
     /// Cuts the power. A drawn part of the unsynced changes survives.
-    pub(crate) fn lose_power(&mut self) -> PowerLoss {
+    #[doc(hidden)]
+    pub fn lose_power(&mut self) -> PowerLoss {
         self.power_losses += 1;
         let style = mix(self.key, u64::from(self.next.boot), self.power_losses, 0, Field::PowerLossStyle as u64);
         let key = self.key;

@@ -16,7 +16,8 @@
 
 mod content;
 mod damage;
-pub(crate) mod device;
+#[doc(hidden)]
+pub mod device;
 mod directory;
 mod fault;
 mod file;

@@ -10,7 +10,7 @@ static IS_PLANTED: AtomicBool = AtomicBool::new(cfg!(feature = "unordered"));
 
 /// Plants it in all later runs of this process.
 #[cfg(feature = "mutants")]
-pub(crate) fn plant() {
+pub fn plant() {
     IS_PLANTED.store(true, Ordering::Relaxed);
 }
 

@@ -18,7 +18,8 @@ mod alarms;
 pub mod clients;
 pub(crate) mod context;
 mod crash;
-pub(crate) mod disorder;
+#[doc(hidden)]
+pub mod disorder;
 mod excluded;
 pub mod faults;
 pub(crate) mod options;
@@ -466,7 +467,8 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     }
 }
 
-pub(crate) fn calm(plan: &Plan) -> Calm {
+#[doc(hidden)]
+pub fn calm(plan: &Plan) -> Calm {
     let rates_ppm = plan.clocks.iter().filter_map(|clock| Some((clock.node()?, clock.rate_ppm))).collect();
     Calm { network: plan.network, fsync: plan.disk.fsync, rates_ppm }
 }

@@ -40,7 +40,8 @@ fn by_words(text: &[u8]) -> u64 {
     fold.value()
 }
 
-fn canonical(tokens: &[(Kind, &str)]) -> String {
+#[doc(hidden)]
+pub fn canonical(tokens: &[(Kind, &str)]) -> String {
     let is_close = |at: usize| matches!(tokens.get(at), Some((Kind::Punct(')' | ']' | '}'), _)));
     let is_list = |at: usize| at == 0 || at > 1 && tokens[at - 1].1 == ":" && LISTS.contains(&tokens[at - 2].1);
     let mut out = String::new();

@@ -276,7 +276,7 @@ async fn storm(seed: u64, plan: Option<Plan>, told: Arc<Mutex<Told>>) -> Result<
     // Tasks that are pending when the runtime is dropped are never freed.
     supervisors.iter().for_each(madsim::task::JoinHandle::abort);
     hosts.iter().for_each(|host| Handle::current().kill(host.node.id()));
-    sleep(super::BURIAL).await;
+    sleep(squall_sim::arena::madsim::BURIAL).await;
     ended
 }
 

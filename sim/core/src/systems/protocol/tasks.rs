@@ -251,7 +251,8 @@ mod tests {
     use squall_raft::types::{BootNumber, LocalTime};
 
     use super::*;
-    use crate::{Plan, Scenario};
+    use crate::plan::Plan;
+    use crate::scenario::Scenario;
 
     impl Protocol for Tasks {
         type Message = ();

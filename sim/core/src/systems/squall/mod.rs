@@ -28,7 +28,8 @@ pub mod log_order;
 #[cfg(madsim)]
 pub mod madsim;
 pub(crate) mod operator;
-pub(crate) mod settings;
+#[doc(hidden)]
+pub mod settings;
 mod starts;
 pub mod subject;
 mod survey;

@@ -21,7 +21,8 @@ const OLDER_KINDS: [u64; OLDER_RELEASES] = [KINDS_AT_FIRST, 21, KINDS_WITH_CHANG
 const PORT: u16 = 7000;
 
 /// A machine's address with the port.
-pub(crate) fn address(machine: usize) -> String {
+#[doc(hidden)]
+pub fn address(machine: usize) -> String {
     format!("10.0.0.{}:{PORT}", machine + 1)
 }
 

@@ -290,7 +290,8 @@ pub(super) fn ip(machine: usize) -> std::net::IpAddr {
 }
 
 /// A task of madsim.
-pub(super) struct Spawned(pub(super) JoinHandle<()>);
+#[doc(hidden)]
+pub struct Spawned(pub JoinHandle<()>);
 
 impl env::Task for Spawned {
     fn abort(&self) {

@@ -1,11 +1,9 @@
 //! A panic in the system under test is caught and recorded with its seed. It ends only its own run.
-//!
-//! These tests need their own process, because the hook that silences such panics would also silence other tests.
 
 #![cfg(not(feature = "unordered"))] // With planted nondeterminism, every verdict is `Nondeterminism`.
 
+use std::sync::Once;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use squall_checkers::model::kv::{Input, Kv as KvModel, Output};
@@ -27,13 +25,20 @@ fn brief(name: &str, more: &str) -> Named {
     Named { name: name.to_owned(), scenario: Scenario::parse(name, &text).expect("a valid scenario") }
 }
 
-/// Each test holds this lock for its whole duration, so that its hook never silences another test.
-fn alone() -> MutexGuard<'static, ()> {
-    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
-    ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner)
+/// Installs the hook that keeps the messages of panics. The usual hook stays, so that other tests print their failures.
+fn keep_messages() {
+    static INSTALLED: Once = Once::new();
+    INSTALLED.call_once(|| {
+        let print = std::panic::take_hook();
+        panics::keep_quiet();
+        let keep = std::panic::take_hook();
+        std::panic::set_hook(Box::new(move |info| {
+            keep(info);
+            print(info);
+        }));
+    });
 }
 
-/// Runs a sweep with the hook that silences panics. Removes the hook afterwards, so that failed assertions are printed.
 fn sweep(scenarios: &[Named], seeds: std::ops::Range<u64>) -> Report {
     sweep_how(scenarios, seeds, How::default())
 }
@@ -42,9 +47,8 @@ fn sweep_how(scenarios: &[Named], seeds: std::ops::Range<u64>, how: How) -> Repo
     let jobs: Vec<Job> =
         seeds.flat_map(|seed| (0..scenarios.len()).map(move |scenario| Job { scenario, seed, twice: false })).collect();
     let stop = AtomicBool::new(false);
-    panics::keep_quiet();
+    keep_messages();
     let report = Sweep { scenarios, jobs: &jobs, workers: 2, how, stop: &stop }.run_subject(&Touchy, &|_, _| ());
-    drop(std::panic::take_hook());
     report.expect("valid settings")
 }
 
@@ -110,7 +114,6 @@ fn is_dreadful(named: &Named, seed: u64) -> bool {
 
 #[test]
 fn a_panic_on_a_thread_of_its_own_is_the_same_verdict_with_the_same_words() {
-    let _alone = alone();
     let scenarios = [brief("touchy", "")];
     let apart = sweep_how(&scenarios, 0..10, How { apart: true, ..How::default() });
     let words = |report: &Report| -> Vec<_> {
@@ -123,7 +126,6 @@ fn a_panic_on_a_thread_of_its_own_is_the_same_verdict_with_the_same_words() {
 
 #[test]
 fn a_panic_is_recorded_with_its_seed_and_the_other_runs_go_on() {
-    let _alone = alone();
     let scenarios = [brief("touchy", ""), brief("other", "network: (loss_ppm: 10_000)")];
     let report = sweep(&scenarios, 0..10);
     let dreadful: Vec<u64> = (0..10).filter(|seed| is_dreadful(&scenarios[0], *seed)).collect();
@@ -151,7 +153,6 @@ fn a_panic_is_recorded_with_its_seed_and_the_other_runs_go_on() {
 /// A panic outranks all other verdicts except nondeterminism.
 #[test]
 fn a_panic_is_the_campaigns_verdict() {
-    let _alone = alone();
     let scenarios = [brief("stalls", "expect: Stalls"), brief("violates", r#"expect: Violates("log-matching")"#)];
     let report = sweep(&scenarios, 0..8);
     assert!(report.failed.iter().any(|failed| failed.failure.verdict == Verdict::Safety));

@@ -1,28 +1,24 @@
-//! Every bundled scenario as a test of its own: do its runs have enough activity to find bugs?
+//! A run must pass, and have enough activity to find bugs.
 //!
 //! A run needs at least four concurrent operations, two shared keys, and two hundred completed operations, of which a third are
 //! reads. Clients must be active before, during and after every fault. The test measures the run, not its file.
-//! Not here: whether runs pass and reach their marks (`scenarios.rs`).
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::process::ExitCode;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use libtest_mimic::{Arguments, Failed, Trial};
+use libtest_mimic::{Failed, Trial};
 use squall_raft::applier::StateMachine;
 use squall_raft::applier::kv::Operation;
 use squall_raft::node::Node;
 use squall_raft::node::request::{Reply, Request};
 use squall_sim::campaign::single::{How, start};
+use squall_sim::campaign::verdict::{self, Did};
 use squall_sim::plan::Plan;
-use squall_sim::run::Options;
 use squall_sim::run::finish::Outcome;
 use squall_sim::run::subject::KvSubject;
-use squall_sim::scenario::{self, Expect, Mix, Scenario};
+use squall_sim::scenario::{self, Expect, Mix};
 use squall_sim::world::{Observer, WorldEvent};
-
-const SEEDS: std::ops::Range<u64> = 100..106;
 
 const OPERATIONS_MIN: u64 = 200;
 const IN_FLIGHT_MIN: u64 = 4;
@@ -34,22 +30,9 @@ const AROUND_NS: u64 = 1_000_000_000;
 /// Faults with hardly any duration, such as a jump of a clock, are extended to this duration.
 const INSTANT_NS: u64 = 100_000_000;
 
-fn main() -> ExitCode {
-    let arguments = Arguments::from_args();
-    let mut trials: Vec<Trial> = scenario::bundled()
-        .into_iter()
-        .map(|source| Trial::test(source.name.clone(), move || Ok(check_seeds(&source.name, &source.scenario()?)?)))
-        .collect();
-    trials.extend(shortcomings().map(|(name, edit, complaint)| Trial::test(name, move || falls_short(edit, complaint))));
-    libtest_mimic::run(&arguments, trials).exit_code()
-}
-
-fn check_seeds(name: &str, scenario: &Scenario) -> Result<(), String> {
-    for seed in SEEDS {
-        let plan = Plan::draw(name, scenario, seed);
-        check(plan).map_err(|why| format!("seed {seed}: {why}"))?;
-    }
-    Ok(())
+/// Tests that show that too little activity is noticed.
+pub fn own_tests() -> impl Iterator<Item = Trial> {
+    shortcomings().map(|(name, edit, complaint)| Trial::test(name, move || falls_short(edit, complaint)))
 }
 
 /// Runs with too little activity, each with the complaint that it must cause.
@@ -89,12 +72,11 @@ fn falls_short(edit: fn(&mut Plan), complaint: &str) -> Result<(), Failed> {
     }
 }
 
-fn check(plan: Plan) -> Result<(), String> {
+pub fn check(plan: Plan) -> Result<(), String> {
     let mut activity = Activity { safety_ns: plan.safety.0, ..Activity::default() };
-    // This test checks only activity. The checkers do not influence the run, so they are off.
-    let how = How { options: Options { checks: false, ..Options::default() }, ..How::default() };
+    let plan = Arc::new(plan);
     let goes_on = matches!(plan.expect, Expect::Pass | Expect::Progresses);
-    let run = start(&Arc::new(plan), &KvSubject, how, &mut activity).map_err(|error| error.to_string())?;
+    let run = start(&plan, &KvSubject, How::default(), &mut activity).map_err(|error| error.to_string())?;
     let outcome = run.finish(&mut activity);
     activity.close();
     check_counts(&outcome, &activity)?;
@@ -102,7 +84,13 @@ fn check(plan: Plan) -> Result<(), String> {
         return Err(format!("faults took effect that this test does not see: {:?}", outcome.faults));
     }
     activity.faults.iter().try_for_each(|fault| check_around(fault, &activity))?;
-    if goes_on { check_end(&activity) } else { Ok(()) }
+    if goes_on {
+        check_end(&activity)?;
+    }
+    let did =
+        outcome.violation.as_deref().map_or(if outcome.unavailable { Did::Unavailable } else { Did::Nothing }, Did::Violated);
+    let failure = verdict::against(&plan.expect, did).or_else(|| verdict::excluded(&plan.never, &outcome.marks));
+    failure.map_or(Ok(()), |failure| Err(failure.message))
 }
 
 fn check_counts(outcome: &Outcome, activity: &Activity) -> Result<(), String> {

@@ -1,10 +1,7 @@
 //! The repository's README is true: its commands run, and print what it shows.
 //!
 //! A block of RON is saved as the file that the next command names. A block of text is the whole output of the block of commands before it.
-//! `UPDATE=1 cargo test --test readme` writes today's output into the README.
-
-#![cfg(all(feature = "cli", not(feature = "unordered")))]
-#![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+//! `UPDATE=1 cargo test --test cli readme` writes today's output into the README.
 
 use std::fs;
 use std::path::Path;
@@ -70,6 +67,6 @@ fn the_commands_run_and_print_what_is_shown() {
         fs::write(README, &real).unwrap();
     } else {
         let differing: Vec<_> = real.lines().filter(|line| !readme.contains(line)).collect();
-        assert!(real == readme, "the README is outdated; `UPDATE=1 cargo test --test readme` writes {differing:#?}");
+        assert!(real == readme, "the README is outdated; `UPDATE=1 cargo test --test cli readme` writes {differing:#?}");
     }
 }

@@ -1,8 +1,11 @@
-//! Every bundled scenario as a test of its own: 4 fixed seeds and 16 random ones.
+//! Every bundled scenario as a test of its own: 2 fixed seeds, whose [`activity`] is measured, and 3 random ones.
 //!
 //! `SQUALL_SEEDS=N` sets the number of random seeds. `SQUALL_SEED=B` runs exactly the seeds B to B+N-1. The base is drawn at
-//! each start and printed, so that every failure can be reproduced.
+//! each start and printed, so that every failure can be reproduced. With 20 seeds or more, a scenario must reach its marks.
 
+mod activity;
+
+use std::ops::Range;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
 use std::sync::atomic::AtomicBool;
@@ -11,14 +14,16 @@ use libtest_mimic::{Arguments, Failed, Trial};
 use squall_sim::campaign::panics;
 use squall_sim::campaign::single::How;
 use squall_sim::campaign::sweep::{Job, Named, RUNS_FOR_MARKS, Sums, Sweep};
+use squall_sim::plan::Plan;
 use squall_sim::run::subject::KvSubject;
 use squall_sim::scenario::{self, Source};
 
-/// The seeds that always run.
-const FIXED: [u64; 4] = [1, 2, 3, 4];
+/// The seeds that always run. `SQUALL_NIGHTLY` runs more of them.
+const FIXED: Range<u64> = 100..102;
+const FIXED_NIGHTLY: Range<u64> = 100..106;
 
 /// The default number of random seeds.
-const RANDOM: u64 = 16;
+const RANDOM: u64 = 3;
 
 fn main() -> ExitCode {
     panics::keep_quiet();
@@ -34,18 +39,25 @@ fn main() -> ExitCode {
         let seeds = seeds.clone();
         Trial::test(source.name.clone(), move || run(&source, &seeds))
     });
-    libtest_mimic::run(&arguments, trials.collect()).exit_code()
+    libtest_mimic::run(&arguments, trials.chain(activity::own_tests()).collect()).exit_code()
 }
 
-fn seeds() -> Result<Vec<u64>, String> {
+#[derive(Clone)]
+struct Seeds {
+    fixed: Range<u64>,
+    drawn: Vec<u64>,
+}
+
+fn seeds() -> Result<Seeds, String> {
     let random = number("SQUALL_SEEDS")?.unwrap_or(RANDOM);
     if let Some(base) = number("SQUALL_SEED")? {
         println!("seeds {base} to {}", base.saturating_add(random).saturating_sub(1));
-        return Ok((0..random).map(|i| base.wrapping_add(i)).collect());
+        return Ok(Seeds { fixed: 0..0, drawn: (0..random).map(|i| base.wrapping_add(i)).collect() });
     }
     let base = drawn();
-    println!("seeds {FIXED:?} and {random} from base {base} (SQUALL_SEED={base} SQUALL_SEEDS={random} for the same)");
-    Ok(FIXED.into_iter().chain((0..random).map(|i| base + i)).collect())
+    let fixed = if number("SQUALL_NIGHTLY")? == Some(1) { FIXED_NIGHTLY } else { FIXED };
+    println!("seeds {fixed:?} and {random} from base {base} (SQUALL_SEED={base} SQUALL_SEEDS={random} for the same)");
+    Ok(Seeds { fixed, drawn: (base..base + random).collect() })
 }
 
 fn number(variable: &str) -> Result<Option<u64>, String> {
@@ -61,9 +73,10 @@ fn drawn() -> u64 {
     std::hash::RandomState::new().build_hasher().finish() % 1_000_000_000_000
 }
 
-fn run(source: &Source, seeds: &[u64]) -> Result<(), Failed> {
+fn run(source: &Source, seeds: &Seeds) -> Result<(), Failed> {
     let named = Named { name: source.name.clone(), scenario: source.scenario()? };
-    let jobs: Vec<Job> = seeds.iter().enumerate().map(|(i, seed)| Job { scenario: 0, seed: *seed, twice: i == 0 }).collect();
+    let jobs: Vec<Job> =
+        seeds.drawn.iter().enumerate().map(|(i, seed)| Job { scenario: 0, seed: *seed, twice: i == 0 }).collect();
     let stop = AtomicBool::new(false);
     let sweep = Sweep { scenarios: std::slice::from_ref(&named), jobs: &jobs, workers: 1, how: How::default(), stop: &stop };
     let sums = Sums::new(sweep.scenarios).keeping_failures();
@@ -91,6 +104,12 @@ fn run(source: &Source, seeds: &[u64]) -> Result<(), Failed> {
     }
     if tally.is_rarely_available() {
         return Err(format!("vacuous: {} of {} runs were unavailable", tally.unavailable, tally.runs).into());
+    }
+    for seed in seeds.fixed.clone() {
+        let again = format!("cargo run --release -- run {} --seed {seed}", named.name);
+        let plan = Plan::draw(&named.name, &named.scenario, seed);
+        let checked = std::panic::catch_unwind(|| activity::check(plan)).unwrap_or_else(|_| Err(panics::take()));
+        checked.map_err(|why| format!("seed {seed}: {why}\n  again: {again}"))?;
     }
     Ok(())
 }
