@@ -54,11 +54,11 @@ pub mod protocol;
 #[doc(inline)]
 pub use harness::{Draw, Storm, Testable, subject_main};
 #[doc(inline)]
-pub use squall_core::campaign::single::{How, Judged, judge};
-#[doc(inline)]
 pub use squall_core::disk::Volume;
 #[doc(inline)]
 pub use squall_core::run::subject::{Ask, Subject};
+#[doc(inline)]
+pub use squall_core::runner::single::{How, Judged, judge};
 #[cfg(feature = "cli")]
 use squall_core::story;
 use squall_core::system;

@@ -2,6 +2,7 @@
 //!
 //! This crate is an inner part of `squall-sim`, whose paths are the public ones. It is optimised, because campaigns spend their
 //! time here. Generic code is compiled by the crate that names its types, so each bundled system leaves as a trait object.
+//! The generic entries to a run have `#[inline(never)]`: a caller with the same types then reuses the code of this crate.
 #![allow(rustdoc::private_intra_doc_links, reason = "no page shows the inner modules, whose readers see private items too")]
 #![cfg_attr(
     feature = "harness",
@@ -39,7 +40,7 @@ pub mod system;
 pub mod systems;
 
 #[cfg_attr(doc, doc(hidden))]
-pub mod campaign;
+pub mod runner;
 
 #[cfg_attr(doc, doc(hidden))]
 pub mod story;

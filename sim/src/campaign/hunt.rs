@@ -5,11 +5,11 @@
 use std::sync::Arc;
 
 use squall_checkers::violation::Property;
+use squall_core::systems::squall::key_value;
 use squall_raft::mutants::Mutant;
 
 use super::single::How;
 use super::sweep::cpu_ns;
-use super::system::key_value;
 use super::turns::Turns;
 use crate::arena::ArenaKind;
 use crate::run::settings::SettingsError;

@@ -25,14 +25,14 @@ pub mod tally;
 pub mod turns;
 pub(crate) mod vacuity;
 
-pub(crate) use squall_core::campaign::system;
+pub(crate) use squall_core::runner::system;
 #[doc(hidden)]
-pub use squall_core::campaign::{crashpoints, determinism, meter, panics, single};
+pub use squall_core::runner::{crashpoints, determinism, meter, panics, single};
 
 /// The verdict on a run or a scenario.
 pub mod verdict {
     #[doc(hidden)]
-    pub use squall_core::campaign::verdict::*;
+    pub use squall_core::runner::verdict::*;
     #[doc(inline)]
-    pub use squall_core::campaign::verdict::{Failure, Verdict};
+    pub use squall_core::runner::verdict::{Failure, Verdict};
 }

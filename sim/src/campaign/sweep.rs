@@ -9,13 +9,14 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 #[doc(hidden)]
-pub use squall_core::campaign::cpu::{cpu_ns, process_cpu_ns};
+pub use squall_core::runner::cpu::{cpu_ns, process_cpu_ns};
+use squall_core::systems::squall::key_value;
 
 use super::panics;
 use super::single::{How, Judged, Ran};
+use super::system::AnySystem;
 #[doc(inline)]
 pub use super::system::Named;
-use super::system::{AnySystem, key_value};
 #[doc(hidden)]
 pub use super::tally::{RUNS_FOR_MARKS, Tally, UNAVAILABLE_ONE_IN, Untried};
 use super::vacuity::{self, SEARCHED_RUNS_MAX};

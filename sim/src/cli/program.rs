@@ -1,9 +1,10 @@
 //! The system that this process tests. `squall` tests the key-value store, and a user's test target tests the user's system.
 
+use squall_core::systems::squall::key_value;
 use std::path::Path;
 use std::sync::OnceLock;
 
-use crate::campaign::system::{AnySystem, Named, key_value};
+use crate::campaign::system::{AnySystem, Named};
 use crate::extras::ScenarioExtras;
 use crate::scenario::error::read_file;
 use crate::scenario::{self, ScenarioError, Source};

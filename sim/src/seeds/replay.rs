@@ -1,11 +1,12 @@
 //! Runs a record again and compares the result with the record.
 
+use squall_core::systems::squall::key_value;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::record::{Record, Status, hex};
 use crate::campaign::single::{How, Judged};
-use crate::campaign::system::{AnySystem, key_value};
+use crate::campaign::system::AnySystem;
 use crate::run::settings::SettingsError;
 use crate::scenario::Mark;
 

@@ -1,6 +1,6 @@
 //! The arenas by name, and their capabilities.
 //!
-//! The command line, records and campaigns use only these names. [`crate::campaign::single`] turns a kind into a type
+//! The command line, records and campaigns use only these names. [`crate::runner::single`] turns a kind into a type
 //! when it starts a run.
 
 use std::fmt;

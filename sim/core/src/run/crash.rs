@@ -1,6 +1,6 @@
 //! Controls for a walk over crash points: end a node at an exact point, restart it, end the safety phase.
 //!
-//! Not here: the crash points and the demands on a run ([`crate::campaign::crashpoints`]).
+//! Not here: the crash points and the demands on a run ([`crate::runner::crashpoints`]).
 
 use squall_raft::types::NodeId;
 

@@ -1,6 +1,6 @@
 //! The moments at which a run reaches the marks that its scenario lists in `never`.
 //!
-//! Not here: the failure that such a mark causes ([`crate::campaign::verdict::excluded`]).
+//! Not here: the failure that such a mark causes ([`crate::runner::verdict::excluded`]).
 
 use super::Run;
 use crate::arena::Arena;

@@ -11,7 +11,7 @@
 //! Without permanent faults this holds for all nodes, otherwise for a core of nodes that those faults leave alone. A
 //! run without such a core ends at once.
 //!
-//! A run has one thread, and its plan is its only input. It is the same for every system under test. Not here: many runs and panics ([`crate::campaign`]). Read
+//! A run has one thread, and its plan is its only input. It is the same for every system under test. Not here: many runs and panics ([`crate::runner`]). Read
 //! next: [`Run`], then [`clients`], [`faults`], `phases`, [`finish`]. A system sees only `context`.
 
 mod alarms;
@@ -175,12 +175,14 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     ///
     /// # Errors
     /// If the system rejects the plan's settings.
+    #[inline(never)]
     pub(crate) fn boot(plan: Arc<Plan>, system: &S, how: How, observer: &mut Watcher<'_, S>) -> Result<Self, SettingsError> {
         let setup = system.set_up(plan, how, Abilities::of::<_, A>())?;
         Ok(Self::assemble(system.clone(), setup, how.options, observer))
     }
 
     /// Puts a run together, and begins it.
+    #[inline(never)]
     pub(crate) fn assemble(system: S, setup: Setup<S>, options: Options, observer: &mut Watcher<'_, S>) -> Self {
         let Setup { plan, hooks, judge, nodes, settings, driver, cluster_clients, cannot, ignored } = setup;
         let (entropy, mut outputs) = (Entropy::new(plan.seed), Outputs::default());
@@ -296,6 +298,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     }
 
     /// Carries out one event of the arena and everything that follows from it.
+    #[inline(never)]
     pub fn step(&mut self, observer: &mut Watcher<'_, S>) {
         let step = self.arena.step(&mut Both::of(&mut self.judge, observer));
         if self.are_hooks_due() {

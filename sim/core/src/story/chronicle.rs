@@ -9,8 +9,6 @@ use std::sync::Arc;
 use squall_checkers::printable::cut;
 use squall_raft::process::Label as _;
 
-use crate::campaign::single::{How, Probe, taken_back};
-use crate::campaign::system::AnySystem;
 use crate::network::Fate;
 use crate::plan::Plan;
 use crate::plan::text::line;
@@ -18,6 +16,8 @@ use crate::run::record::causes::{Because, Causes};
 use crate::run::record::course::Steering;
 use crate::run::record::state_at::NodeState;
 use crate::run::text::{Clients, about};
+use crate::runner::single::{How, Probe, taken_back};
+use crate::runner::system::AnySystem;
 use crate::system::{Described, Gist};
 use crate::world::{Nodes, Observer, WorldEvent};
 

@@ -5,7 +5,7 @@
 //! the system's [`Hooks`] at fixed points. They see a [`Context`](crate::run::context::Context), and never the run or its arena.
 //!
 //! The traits are public only because public functions name them. No other crate can implement them, so they may change.
-//! Not here: the systems themselves ([`crate::systems`]), and the trait object that campaigns use ([`crate::campaign::system`]).
+//! Not here: the systems themselves ([`crate::systems`]), and the trait object that campaigns use ([`crate::runner::system`]).
 
 mod caller;
 mod cause;

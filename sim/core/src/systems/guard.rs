@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use squall_checkers::violation::Property;
 
-use crate::campaign::apart::{self, Ended};
-use crate::campaign::cpu::cpu_ns;
-use crate::campaign::panics::{self, Panic};
-use crate::campaign::single::{How, Ran, judge_telling};
 use crate::plan::Plan;
 use crate::run::settings::SettingsError;
+use crate::runner::apart::{self, Ended};
+use crate::runner::cpu::cpu_ns;
+use crate::runner::panics::{self, Panic};
+use crate::runner::single::{How, Ran, judge_telling};
 use crate::system::{Caught, System};
 
 /// A call into the user's code is taken for an endless loop after this time, or at most twice as much.

@@ -21,7 +21,12 @@ impl Plan {
     ///
     /// `name` is the scenario's name, for people. The scenario must be valid; [`Scenario::parse`] returns only valid ones.
     #[must_use]
+    #[inline] // For the operations of the clients.
     pub fn draw(name: &str, scenario: &Scenario, seed: u64) -> Self {
+        Self::draw_with(name, scenario, seed, workload::clients)
+    }
+
+    fn draw_with(name: &str, scenario: &Scenario, seed: u64, clients: fn(Sampler, &Scenario, u64) -> Vec<super::Client>) -> Self {
         let sampler = Sampler { entropy: Entropy::new(seed), swarm: scenario.swarm };
         // The names of faults are made first, because they must not depend on the drawn choices.
         let stems = stems(&scenario.faults);
@@ -46,7 +51,7 @@ impl Plan {
             disk: disk(sampler, &scenario.disk),
             clocks: clocks(sampler, nodes, &scenario.clocks),
             faults: faults(sampler, scenario, &engine, nodes, stems),
-            clients: workload::clients(sampler, scenario, engine.limits.command_bytes_max),
+            clients: clients(sampler, scenario, engine.limits.command_bytes_max),
             sometimes: scenario.sometimes.clone(),
             never: scenario.never.clone(),
             expect: scenario.expect.clone(),

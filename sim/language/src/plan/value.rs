@@ -37,24 +37,28 @@ impl Value {
 
     /// The tag, which makes the value unique.
     #[must_use]
+    #[inline]
     pub fn tag(&self) -> &str {
         &self.tag
     }
 
     /// Its size in bytes.
     #[must_use]
+    #[inline]
     pub fn len(&self) -> u64 {
         self.padding + self.tag.len() as u64
     }
 
     /// True if it has no bytes.
     #[must_use]
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
     /// The bytes that are written.
     #[must_use]
+    #[inline]
     pub fn to_bytes(&self) -> Vec<u8> {
         let len = self.tag.len() + usize::try_from(self.padding).unwrap_or_default();
         let mut bytes = Vec::with_capacity(len);

@@ -1,6 +1,7 @@
 //! Draws the operations of clients.
 //!
 //! Each client has a stream of its own, so that adding or removing a client changes nothing for the others.
+//! A run has thousands of operations. So their functions are `#[inline]`, and the optimised caller compiles them.
 //! Not here: the clients' reactions to answers, which belong to the run.
 
 use super::draw::Sampler;
@@ -12,6 +13,7 @@ use crate::scenario::{Kv, Load, Mix, Nanos, Range, Scenario};
 /// Clients of one group are numbered within their own hundred, so that groups do not shift each other.
 const GROUP_NUMBERS: u64 = 100;
 
+#[inline]
 pub(super) fn clients(sampler: Sampler, scenario: &Scenario, command_bytes_max: u64) -> Vec<Client> {
     if let Some(script) = scenario.script() {
         return script.to_vec();
@@ -69,6 +71,7 @@ impl Group {
         }
     }
 
+    #[inline]
     fn client(&self, sampler: Sampler, id: u64, safety: Nanos) -> Client {
         let mut stream = sampler.entropy.stream(Owner::Client, id);
         let (pace, at_a_time) = (self.pace, if let Pace::Window(size) = self.pace { size } else { 1 });
@@ -84,6 +87,7 @@ impl Group {
         Client { id, pace, timeout: self.timeout, retries: self.retries, operations }
     }
 
+    #[inline]
     fn operation(&self, sampler: Sampler, stream: &mut Stream, id: u64, n: u64) -> Operation {
         // Draws are uniform even in a swarm, because the swarm has already chosen the ranges.
         let even = Sampler { swarm: false, ..sampler };
@@ -110,6 +114,7 @@ impl Group {
 }
 
 /// A tag that is unique among all clients' values. Concatenated by hand, because formatting took 1 % of a run.
+#[inline]
 fn tag(id: u64, n: u64) -> String {
     ["c", &id.to_string(), "-", &n.to_string()].concat()
 }
@@ -121,6 +126,7 @@ fn gaps(per_second: u64) -> Range<Nanos> {
 }
 
 /// Draws the expected value of a compare-and-set. Most hold if no other client wrote in between; some never hold.
+#[inline]
 fn expected(stream: &mut Stream, id: u64, n: u64) -> Expected {
     match stream.below(8) {
         0 => Expected::Absent,
@@ -130,6 +136,7 @@ fn expected(stream: &mut Stream, id: u64, n: u64) -> Expected {
 }
 
 /// Draws the kind of an operation: 0 get, 1 put, 2 append, 3 cas, 4 delete.
+#[inline]
 fn weighted(stream: &mut Stream, mix: &Mix) -> usize {
     let mut drawn = stream.below(mix.total());
     for (kind, weight) in [mix.get, mix.put, mix.append, mix.cas].into_iter().enumerate() {

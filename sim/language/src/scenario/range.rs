@@ -68,6 +68,7 @@ pub trait Bound: Copy + PartialOrd + fmt::Display + Serialize + for<'de> Deseria
 }
 
 impl Bound for u64 {
+    #[inline]
     fn drawn(value: u64) -> Self {
         value
     }
@@ -82,6 +83,7 @@ impl Bound for u64 {
         None
     }
 
+    #[inline]
     fn to_u64(self) -> u64 {
         self
     }
@@ -89,6 +91,7 @@ impl Bound for u64 {
 
 /// A switch. `(false, true)` means that it is drawn.
 impl Bound for bool {
+    #[inline]
     fn drawn(value: u64) -> Self {
         value > 0
     }
@@ -107,12 +110,14 @@ impl Bound for bool {
         Some(value)
     }
 
+    #[inline]
     fn to_u64(self) -> u64 {
         u64::from(self)
     }
 }
 
 impl Bound for u32 {
+    #[inline]
     fn drawn(value: u64) -> Self {
         Self::try_from(value).unwrap_or(Self::MAX)
     }
@@ -127,6 +132,7 @@ impl Bound for u32 {
         None
     }
 
+    #[inline]
     fn to_u64(self) -> u64 {
         u64::from(self)
     }
@@ -135,6 +141,7 @@ impl Bound for u32 {
 impl Bound for Nanos {
     const FINE: bool = true;
 
+    #[inline]
     fn drawn(value: u64) -> Self {
         Self(value)
     }
@@ -150,6 +157,7 @@ impl Bound for Nanos {
         Self::parse(text)
     }
 
+    #[inline]
     fn to_u64(self) -> u64 {
         self.0
     }

@@ -69,6 +69,7 @@ pub(crate) struct Finished {
 
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Ends the clients, adds the last marks and judges the clients' history.
+    #[inline(never)]
     pub(in crate::run) fn into_outcome(mut self) -> Finished {
         self.close();
         let commits = self.ask(Hooks::progress);

@@ -9,7 +9,7 @@ use squall_raft::applier::erased::AnyMachine;
 use squall_raft::applier::snapshot::{Part, RestoreError};
 
 use super::typed::place;
-use crate::campaign::panics;
+use crate::runner::panics;
 use crate::systems::guard::Guard;
 
 const MILLION: u64 = 1_000_000;

@@ -12,9 +12,9 @@ use squall_raft::types::{LogIndex, Term};
 use squall_raft::{Applying, StateMachine};
 
 use super::draw::Draw;
-use crate::campaign::panics;
 use crate::disk::Volume;
 use crate::plan::text::line;
+use crate::runner::panics;
 
 /// The name of the only operation of a command that is no enum.
 const COMMAND: &str = "Command";

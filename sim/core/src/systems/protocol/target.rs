@@ -6,10 +6,6 @@ use std::sync::Arc;
 use squall_checkers::violation::Property;
 
 use crate::arena::ArenaKind;
-use crate::campaign::crashpoints::{Part, Walk};
-use crate::campaign::probes::{Followed, Follower};
-use crate::campaign::single::{How, Ran};
-use crate::campaign::system::{AnySystem, Support};
 use crate::extras::ScenarioExtras;
 use crate::plan::{Engine, Plan};
 use crate::protocol::Protocol;
@@ -17,10 +13,14 @@ use crate::protocol::erased::Typed;
 use crate::protocol::system::OwnProtocol;
 use crate::run::record::course::Steering;
 use crate::run::settings::SettingsError;
+use crate::runner::crashpoints::{Part, Walk};
+use crate::runner::probes::{Followed, Follower};
+use crate::runner::single::{How, Ran};
+use crate::runner::system::{AnySystem, Support};
 use crate::scenario::error::suggest;
 use crate::scenario::{ScenarioError, Source};
 
-/// A protocol as the second argument of [`judge`](crate::campaign::single::judge), for programs that run single plans.
+/// A protocol as the second argument of [`judge`](crate::runner::single::judge), for programs that run single plans.
 #[must_use]
 pub fn system<P: Protocol>(name: &str) -> OwnProtocol {
     OwnProtocol::new(name, Arc::new(Typed::<P>(PhantomData)))

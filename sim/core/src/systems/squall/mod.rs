@@ -52,6 +52,7 @@ use crate::run::clients::all::Clients;
 use crate::run::options::How;
 use crate::run::settings::SettingsError;
 use crate::run::{Options, Run};
+use crate::runner::system::AnySystem;
 use crate::system::{Abilities, InArena, Setup, Survey, System, WrongAnswer, words_of};
 use crate::world::{Observer, World};
 
@@ -134,4 +135,11 @@ impl<S: Subject> System for S {
     fn survey(plan: &Plan) -> Survey<Self::Process> {
         survey::of(plan)
     }
+}
+
+/// The engine with the bundled key-value store.
+#[must_use]
+#[inline(never)] // Otherwise each caller would compile the runs again, at its own level of optimisation.
+pub fn key_value() -> &'static dyn AnySystem {
+    &subject::KvSubject
 }

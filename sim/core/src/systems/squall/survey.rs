@@ -1,6 +1,6 @@
 //! The facts that show how much a run offers to a walk over crash points.
 //!
-//! Not here: the walk ([`crate::campaign::crashpoints`]).
+//! Not here: the walk ([`crate::runner::crashpoints`]).
 
 use squall_raft::applier::StateMachine;
 use squall_raft::node::Node;

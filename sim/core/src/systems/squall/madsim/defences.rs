@@ -22,10 +22,10 @@ use super::limits::limits;
 use super::shared::lock;
 use super::visitors::{self, Visitor};
 use super::{Madsim, env, gateway};
-use crate::campaign::single::{How, start_in};
 use crate::clock::RATE_PPM_TRUE;
 use crate::plan::Plan;
 use crate::run::subject::KvSubject;
+use crate::runner::single::{How, start_in};
 use crate::scenario::Scenario;
 use crate::world::{ClientId, RequestHandle};
 

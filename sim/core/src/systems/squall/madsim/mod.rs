@@ -7,7 +7,7 @@
 //! Streams cannot express loss, duplication and reordering of messages, or a link that is faster than the network.
 //! Requests for these are counted, never silently skipped.
 //!
-//! Not here: other runs, threads and the watchdog ([`crate::campaign`]). Read next: `shared`, `env`, `stream`.
+//! Not here: other runs, threads and the watchdog ([`crate::runner`]). Read next: `shared`, `env`, `stream`.
 
 mod alarms;
 mod audit;

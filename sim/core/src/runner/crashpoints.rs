@@ -173,6 +173,7 @@ struct Walker {
 
 impl Walker {
     /// Walks the crash points of one operation.
+    #[inline(never)]
     fn at<S: System>(&mut self, node: NodeId, op: u64, before: &Run<S>, after: &Run<S>) {
         if self.part.only.is_none() && self.part.every > 1 && !op.is_multiple_of(self.part.every) {
             return;

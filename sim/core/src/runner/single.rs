@@ -141,6 +141,7 @@ pub fn judge<S: System>(plan: Arc<Plan>, subject: &S, how: How) -> Result<Judged
 }
 
 /// As [`judge`]. Calls `failed` for a failure, before the second run begins that writes the evidence.
+#[inline(never)]
 pub(crate) fn judge_telling<S: System>(
     plan: Arc<Plan>,
     subject: &S,
@@ -319,6 +320,7 @@ impl CameTo {
 }
 
 /// Runs a plan to its end in the arena that `how` names.
+#[inline(never)]
 fn attempt<S: System>(
     plan: &Arc<Plan>,
     subject: &S,

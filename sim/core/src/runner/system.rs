@@ -14,7 +14,6 @@ use crate::extras::ScenarioExtras;
 use crate::plan::{Client, Plan};
 use crate::run::record::course::Steering;
 use crate::run::settings::SettingsError;
-use crate::run::subject::KvSubject;
 use crate::scenario::{Capability, Invalid, Path, Scenario, ScenarioError, Source};
 use crate::system::System;
 
@@ -46,13 +45,6 @@ impl Default for Support {
     fn default() -> Self {
         Self { arenas: &ArenaKind::ALL, cannot: Vec::new(), has_listed_kinds: true, shows_leaders: true, surveys_log: true }
     }
-}
-
-/// The engine with the bundled key-value store.
-#[must_use]
-#[inline(never)] // Otherwise each caller would compile the runs again, at its own level of optimisation.
-pub fn key_value() -> &'static dyn AnySystem {
-    &KvSubject
 }
 
 /// Turns scenarios into plans, and plans into verdicts.

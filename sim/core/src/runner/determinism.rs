@@ -49,6 +49,7 @@ impl<P: Described> Observer<P> for Lately {
 ///
 /// # Errors
 /// If the engine rejects the plan's settings.
+#[inline(never)]
 pub fn compare<S: System>(plan: &Arc<Plan>, subject: &S, how: How) -> Result<Option<Difference>, SettingsError> {
     let (mut seen, mut seen_again) = (Lately::default(), Lately::default());
     let mut first = start(plan, subject, how, &mut seen)?;
@@ -128,9 +129,9 @@ fn difference(at_ns: u64, seen: &Lately, seen_again: &Lately) -> Difference {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign::single::watch;
     use crate::plan::Plan;
     use crate::run::subject::KvSubject;
+    use crate::runner::single::watch;
     use crate::scenario::Scenario;
 
     fn plan(seed: u64) -> Arc<Plan> {
