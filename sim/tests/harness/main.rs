@@ -107,6 +107,8 @@ fn mistakes_in_the_code_are_named_as_the_users() {
     let package = Package::new("mistakes", "");
     let fails = |mistake| package.run(("plain", mistake), "brief --exact", 101);
     has(&fails("panic"), &["brief seed 1", "Sum panics in `apply`: three is too much at sim/tests/harness/systems.rs"]);
+    let hunted = package.run(("plain", "panic"), "squall hunt --runs 2 --seed 1 --shrink 0 --out new --json", 12);
+    has(&hunted, &["panic: at sim/tests/harness/systems.rs:"]);
     for mistake in ["clock", "map"] {
         has(&fails(mistake), &["brief seed 1: nondeterminism", "look at Sum: it must use no clock", "applies"]);
     }
@@ -212,6 +214,8 @@ fn a_rate_shrinks_to_a_single_message_and_a_hunt_excuses_its_open_record() {
     let text = std::fs::read_to_string(&path).expect("a record");
     assert!(text.contains("fate: Twice(") && !text.contains("duplicate_ppm"), "{text}");
     package.run(echo, hunt, 10);
+    // An older build may have had other words for the same failure.
+    let text = text.replace("an echo", "no leader");
     std::fs::write(&path, text.replace("status: New", "status: Open(\"theirs\")")).expect("a file");
     has(&package.run(echo, hunt, 0), &["an echo", "recorded in seeds/"]);
     package.run(("lone", "pinged"), &format!("{hunt}/missing"), 2);
