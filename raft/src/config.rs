@@ -1,6 +1,6 @@
 //! The settings of a node: identity, timings and limits, and the relations that must hold between them.
 //!
-//! Read next: [`crate::core`], which obeys them.
+//! Read next: `core`, which obeys them.
 
 use thiserror::Error;
 

@@ -1,6 +1,6 @@
 //! Log entries, and the values that a node persists.
 //!
-//! Not here: the format of records on disk ([`crate::store`]). Read next: [`crate::process`].
+//! Not here: the format of records on disk (`store`). Read next: [`crate::process`].
 
 use std::sync::Arc;
 
@@ -41,7 +41,7 @@ impl Payload {
         }
     }
 
-    /// The payload's contribution to the [`prefix_hash`](crate::digest::prefix_hash) of every log that holds it.
+    /// The payload's contribution to the `prefix_hash` of every log that holds it.
     #[must_use]
     pub fn digest(&self) -> u64 {
         match self {

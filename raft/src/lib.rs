@@ -1,6 +1,6 @@
 //! A Raft engine: a replicated state machine with its log, snapshots and network.
 //!
-#![cfg_attr(all(feature = "driver", unix), doc = include_str!("../README.md"))]
+#![cfg_attr(all(feature = "driver", unix), doc = include_str!("front.md"))]
 //!
 //! # The engine below
 //!
@@ -8,8 +8,8 @@
 //! answers are returned values. The state machines use no async, thread, clock, socket or file, so the same code serves in
 //! production and runs in simulation. A thin driver carries out the returned values (`server`, a feature).
 //!
-//! Not here: simulated worlds (`squall-sim`) and checkers of histories (`squall-checkers`). The published docs leave the inner
-//! modules out; `cargo doc` has them, and they are best read in the order of their declaration.
+//! Not here: simulated worlds (`squall-sim`) and checkers of histories (`squall-checkers`). These pages leave the inner
+//! modules out. Their sources are best read in the order of their declaration.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 
@@ -17,19 +17,20 @@ pub mod types;
 
 pub mod entry;
 
-#[cfg_attr(docsrs, doc(hidden))]
+#[doc(hidden)]
 pub mod hash_encoding;
 
 mod deprecated;
 #[expect(deprecated, reason = "it stays for those who use it")]
+#[doc(hidden)]
 pub use deprecated::wire;
 
-#[cfg_attr(docsrs, doc(hidden))]
+#[doc(hidden)]
 pub mod digest;
 
 mod checksum;
 
-#[cfg_attr(docsrs, doc(hidden))]
+#[doc(hidden)]
 pub mod shared;
 
 pub mod process;
@@ -42,20 +43,20 @@ pub mod limit;
 
 pub mod message;
 
-#[cfg_attr(docsrs, doc(hidden))]
+#[doc(hidden)]
 pub mod greeting;
 
 pub mod observation;
 
 pub mod status;
 
-#[cfg_attr(docsrs, doc(hidden))]
+#[doc(hidden)]
 pub mod log_view;
 
-#[cfg_attr(docsrs, doc(hidden))]
+#[doc(hidden)]
 pub mod store;
 
-#[cfg_attr(docsrs, doc(hidden))]
+#[doc(hidden)]
 pub mod core;
 
 pub mod applier;
@@ -74,7 +75,7 @@ compile_error!(
 );
 
 #[cfg(feature = "mutants")]
-#[cfg_attr(docsrs, doc(hidden))]
+#[doc(hidden)]
 pub mod mutants;
 
 pub use applier::{Applying, StateMachine};
@@ -91,3 +92,8 @@ pub use server::{
 };
 pub use status::Status;
 pub use types::{ClusterId, LogIndex, NodeId};
+
+/// The manual's programs must compile.
+#[cfg(all(doctest, feature = "driver", unix))]
+#[doc = include_str!("../README.md")]
+struct Manual;

@@ -2,14 +2,15 @@
 //!
 //! The table at the end describes each kind of message beside its variant. A new kind needs three more changes: its tag
 //! and its row in the network format ([`crate::server`], `wire/message.rs`), and its arm in `Core::on_message`.
-//! Not here: the handling of messages ([`crate::core`]); the bytes on a socket.
+//! Not here: the handling of messages (`core`); the bytes on a socket.
 
 use std::{fmt, mem};
 
 use bytes::Bytes;
 
 use crate::entry::Entries;
-use crate::greeting::Greeting;
+#[doc(inline)]
+pub use crate::greeting::Greeting;
 use crate::hash_encoding::{HashEncode, Sink, tagged, tagged_pair, tagged_pairs};
 use crate::process::{Label, Lane, MessageLabel};
 use crate::types::{BootNumber, ClusterId, LogId, LogIndex, Peer, Term};

@@ -2,11 +2,12 @@
 //!
 //! Observations are never log text, and they change nothing in the node. The table at the end describes each one beside
 //! its variant. Simulations evaluate them in one more place (`squall_sim::run`, `judge`).
-//! Read next: [`crate::core`], which makes most of them.
+//! Read next: `core`, which makes most of them.
 
 use std::fmt;
 
-use crate::greeting::Objection;
+#[doc(inline)]
+pub use crate::greeting::Objection;
 use crate::hash_encoding::{HashEncode, Sink, tagged, tagged_pair, tagged_pair_with};
 use crate::limit::Limit;
 use crate::types::{BootNumber, Incarnation, LogId, LogIndex, NodeId, SessionId, Term};

@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::hash_encoding::{HashEncode, Sink};
+#[doc(inline)]
+pub use crate::hash_encoding::{HashEncode, Sink};
 use crate::types::{BootNumber, LocalTime, NodeId};
 
 /// A deterministic state machine that takes part in a distributed system.

@@ -1,6 +1,11 @@
 //! Two replicated services on [`squall_raft::Raft`], each behind a feature: an object store, and a commit log.
 //!
-//! Both use only the public interface of the engine, as a user's own service does.
+//! | feature | a member | its client |
+//! | --- | --- | --- |
+//! | `objects` | `Raft<objects::Objects>` | `objects::Store` |
+//! | `commit-log` | `Raft<commit_log::CommitLog>` | `commit_log::DistributedLog` |
+//!
+//! The page of each module is its manual. Both use only the public interface of the engine, as a user's own service does.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
 

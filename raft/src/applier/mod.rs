@@ -3,8 +3,9 @@
 //! A session makes a retried command take effect once (thesis, §6.3). Each command carries the session's id and a
 //! sequence number. Answers are cached until the client says that it has them. The cache is part of the replicated
 //! state, so every leader has it.
-//! Not here: the commit rule ([`crate::core`]). Read next: [`session`], [`kv`].
+//! Not here: the commit rule (`core`). Read next: `session`, [`kv`].
 
+#[doc(hidden)]
 pub mod command;
 #[doc(hidden)]
 pub mod erased;
@@ -12,6 +13,7 @@ pub mod kv;
 mod log_time;
 #[cfg(feature = "mutants")]
 mod mutants;
+#[doc(hidden)]
 pub mod session;
 pub mod snapshot;
 
@@ -161,6 +163,7 @@ impl Applying {
 
 /// The result of applying an entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Outcome {
     /// No client waits for this entry.
     Internal,
@@ -229,6 +232,7 @@ impl<S: StateMachine> Applier<S> {
     /// The applier of a [witness](crate::core::witness). It only counts the entries. The state machine stays as it is, and is
     /// neither asked nor saved.
     #[must_use]
+    #[doc(hidden)]
     pub fn of_witness(machine: S, limits: &Limits, applied: LogIndex, since: Incarnation) -> Self {
         Self { applied, witness: Some(since), ..Self::new(machine, limits) }
     }
@@ -259,11 +263,13 @@ impl<S: StateMachine> Applier<S> {
     }
 
     /// The limit that has begun to bind since the last call, if any.
+    #[doc(hidden)]
     pub const fn take_began(&mut self) -> Option<Limit> {
         self.sessions.take_began()
     }
 
     /// The number of sessions that have expired since the last call.
+    #[doc(hidden)]
     pub const fn take_expired(&mut self) -> u64 {
         self.sessions.take_expired()
     }
@@ -321,6 +327,7 @@ impl<S: StateMachine> Applier<S> {
     }
 
     /// Like [`Self::apply_entry`], for a caller that does not know the term. The state machine is told term 0.
+    #[doc(hidden)]
     pub fn apply(&mut self, index: LogIndex, payload: &Payload) -> Outcome {
         self.apply_entry(LogId { term: Term(0), index }, payload)
     }
@@ -329,6 +336,7 @@ impl<S: StateMachine> Applier<S> {
     ///
     /// # Panics
     /// If its index does not directly follow [`Self::applied`]: an entry would be skipped or repeated.
+    #[doc(hidden)]
     pub fn apply_entry(&mut self, LogId { term, index }: LogId, payload: &Payload) -> Outcome {
         assert_eq!(index, self.applied.next(), "entries are applied one by one, in order");
         self.applied = index;

@@ -1,7 +1,7 @@
 //! The applier's state as the parts of a snapshot: the sessions first, then the state machine, then the digest of both. A witness
 //! has no state, so its snapshot has a mark in the place of both.
 //!
-//! Not here: the file that holds the parts ([`crate::store::snapshot`]).
+//! Not here: the file that holds the parts (`store::snapshot`).
 
 use std::mem;
 
@@ -26,12 +26,14 @@ const WITNESS: u8 = 5;
 
 /// Returns whether a part is the last one of a snapshot.
 #[must_use]
+#[doc(hidden)]
 pub fn is_last(part: &[u8]) -> bool {
     part.first() == Some(&DIGEST)
 }
 
 /// Returns whether a part takes the place of a state that its member does not keep.
 #[must_use]
+#[doc(hidden)]
 pub fn is_of_witness(part: &[u8]) -> bool {
     part.first() == Some(&WITNESS)
 }
@@ -89,6 +91,7 @@ fn part_of_digest(digest: u64) -> Vec<u8> {
 
 /// All parts of a snapshot for a member that is a witness since an incarnation.
 #[must_use]
+#[doc(hidden)]
 pub fn parts_for_witness(applied: LogIndex, since: Incarnation) -> [Vec<u8>; 2] {
     [part_of_witness(since), part_of_digest(digest_of_witness(applied))]
 }
@@ -104,6 +107,7 @@ pub(super) fn digest_of_witness(applied: LogIndex) -> u64 {
 
 /// A point-in-time copy of an applier that becomes a snapshot, part by part.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Saving<S> {
     applier: Applier<S>,
     next: Next,
@@ -196,6 +200,7 @@ impl<S: StateMachine> Saving<S> {
 
 /// An applier that is made from the parts of a snapshot.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Restoring<S> {
     applier: Applier<S>,
     is_whole: bool,

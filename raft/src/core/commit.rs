@@ -8,6 +8,7 @@ use super::{Core, Effect, Output};
 use crate::observation::Observation;
 use crate::types::LogIndex;
 
+#[doc(hidden)]
 impl Core {
     /// Commits the entries that are durable on a quorum, the leader's own disk included.
     pub(super) fn advance_commit(&mut self, out: &mut impl Output) {

@@ -20,6 +20,7 @@ pub(super) struct DiskProbe {
     since: LocalTime,
 }
 
+#[doc(hidden)]
 impl Core {
     /// Lets a leader test the voters' disks with a no-op before it changes the voters. By default, it only asks that they answer.
     pub const fn probe_disks(&mut self) {

@@ -16,6 +16,7 @@ use crate::limit::Limit;
 use crate::observation::Observation;
 use crate::types::{LocalTime, LogIndex};
 
+#[doc(hidden)]
 impl Core {
     /// Evicts payloads beyond the limit, as far as they can be read back. Called after each input, when the new
     /// payloads have been used.

@@ -23,6 +23,7 @@ pub(super) struct Losses {
     may_not_found: bool,
 }
 
+#[doc(hidden)]
 impl Core {
     /// Returns whether a log that ends in `last` may lead, for all that this node knows beside its own log.
     pub(super) fn is_fit_to_lead(&self, last: LogId) -> bool {

@@ -37,6 +37,7 @@ pub mod random;
 pub mod read;
 mod readiness;
 pub mod replication;
+#[doc(hidden)]
 pub mod role;
 pub mod snapshots;
 pub mod stickiness;
@@ -122,6 +123,7 @@ pub struct Core {
 impl Core {
     /// Starts a node from its durable state.
     #[must_use]
+    #[doc(hidden)]
     pub fn new(config: Config, boot: Boot, restored: Restored) -> Self {
         let mut random = Random::new(boot.entropy);
         let election_at = draw_deadline(&mut random, boot.now, &config);
@@ -166,6 +168,7 @@ impl Core {
 
     /// Handles one input and emits the resulting effects.
     #[inline(always)] // The caller knows the kind of input. An input is large, so a call would copy it first.
+    #[doc(hidden)]
     pub fn handle(&mut self, now: LocalTime, input: Input, out: &mut impl Output) {
         self.io.look(now);
         match input {
@@ -200,7 +203,7 @@ impl Core {
         );
     }
 
-    /// The time at which the core wants an [`Input::Timer`].
+    /// The time at which the core wants an `Input::Timer`.
     #[must_use]
     pub const fn deadline(&self) -> LocalTime {
         self.role.deadline()

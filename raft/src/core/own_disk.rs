@@ -24,6 +24,7 @@ use super::{Core, Effect, Io, Output};
 use crate::observation::Observation;
 use crate::types::LocalTime;
 
+#[doc(hidden)]
 impl Core {
     /// True if the disk has pending writes and has completed none for too long.
     pub(super) fn disk_is_stalled(&self, now: LocalTime) -> bool {

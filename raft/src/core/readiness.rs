@@ -84,6 +84,7 @@ impl Core {
 }
 
 /// The follower's side.
+#[doc(hidden)]
 impl Core {
     /// Notes the last entry that the state machine has applied. Without this, a handover waits only for the successor's log.
     #[inline]

@@ -79,6 +79,7 @@ pub enum SnapshotInput {
     },
 }
 
+#[doc(hidden)]
 impl Core {
     pub(super) fn on_snapshot_input(&mut self, now: LocalTime, input: SnapshotInput, out: &mut impl Output) {
         match input {

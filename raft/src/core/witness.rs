@@ -33,6 +33,7 @@ pub(super) struct Witness {
 /// A witness leads for so many of the longest election timeouts.
 const TIMEOUTS: u64 = 4;
 
+#[doc(hidden)]
 impl Core {
     /// True if this node is a witness by its log, committed or not, or was one when it was removed. It may still be needed as a
     /// leader then.

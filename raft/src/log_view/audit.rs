@@ -5,6 +5,7 @@
 use super::{LOST, LogView};
 use crate::entry::Payload;
 
+#[doc(hidden)]
 impl LogView {
     /// Compares the sums with the entries. It takes time for each entry.
     ///

@@ -90,6 +90,7 @@ impl Cache {
     }
 }
 
+#[doc(hidden)]
 impl LogView {
     /// Total length of all payloads in memory.
     #[must_use]

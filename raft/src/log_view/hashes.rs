@@ -10,6 +10,7 @@ use crate::digest::prefix_hash;
 use crate::entry::Payload;
 use crate::types::{LogId, LogIndex};
 
+#[doc(hidden)]
 impl LogView {
     /// Corrects all hashes of a log that began behind a head. `hash` is the hash of the whole log up to an index. Nothing
     /// changes if the log does not reach that index.

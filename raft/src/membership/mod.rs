@@ -8,7 +8,7 @@
 //! lives of a node ever share one.
 //!
 //! A *witness* votes and keeps the log, but no state machine. It breaks ties at the cost of a disk (thesis, §11.7.2).
-//! Not here: the steps of a change ([`crate::core::membership`]). Read next: [`Change`].
+//! Not here: the steps of a change (`core::membership`). Read next: [`Change`].
 
 mod change;
 

@@ -2,8 +2,8 @@
 //!
 //! The node holds no disk and no socket. It reads its log at boot through disk operations,
 //! then turns each input into steps of the core, and the core's effects into disk
-//! operations, messages and answers. Not here: decisions of consensus ([`crate::core`]),
-//! bytes on disk ([`crate::store`]). Read next: [`request`], `outbox`.
+//! operations, messages and answers. Not here: decisions of consensus (`core`),
+//! bytes on disk (`store`). Read next: [`request`], `outbox`.
 
 mod answers;
 mod applying;
@@ -38,14 +38,19 @@ use bytes::Bytes;
 
 use crate::applier::{Applier, StateMachine};
 use crate::config::Config;
-use crate::core::{self, Core};
+use crate::core;
+#[doc(inline)]
+pub use crate::core::Core;
 use crate::limit::Bound;
-use crate::log_view::View;
+#[doc(inline)]
+pub use crate::log_view::{LogView, View};
 use crate::message::Message;
 use crate::observation::Observation;
 use crate::process::{Boot, DiskError, DiskOp, DiskReply, Effect, Effects, Input, OpId, Process, RequestId};
 use crate::store::wal::Wal;
-use crate::store::{self, Options, Recovered, StoreError, StoreEvent};
+use crate::store::{self, Options, Recovered, StoreEvent};
+#[doc(inline)]
+pub use crate::store::{Fault, StoreError};
 use crate::types::{IoId, LocalTime, LogId, LogIndex, NodeId};
 
 use self::applying::{Applied, Pace, Seat};

@@ -8,7 +8,8 @@ use thiserror::Error;
 
 use crate::applier::Outcome;
 use crate::core::RequestError;
-use crate::core::handover::HandoverError;
+#[doc(inline)]
+pub use crate::core::handover::HandoverError;
 use crate::hash_encoding::{HashEncode, Sink};
 use crate::membership::{Change, ChangeError, Configuration};
 use crate::status::Status;
@@ -208,6 +209,7 @@ impl From<RequestError> for Refused {
 impl Reply {
     /// The answer to the client that proposed an entry.
     #[must_use]
+    #[doc(hidden)]
     pub fn from_outcome(index: LogIndex, outcome: Outcome) -> Self {
         match outcome {
             Outcome::Registered { session } => Self::Registered { session },

@@ -10,6 +10,8 @@ use tokio::sync::Semaphore;
 use super::files::OPEN_FILES_MAX;
 use super::wire::codec;
 use crate::config::Config;
+#[doc(inline)]
+pub use crate::server::codec::Limits as CodecLimits;
 
 const MS: u64 = 1_000_000;
 

@@ -74,7 +74,7 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! Not here: decisions ([`crate::core`]); sessions that make commands exactly-once
+//! Not here: decisions (`core`); sessions that make commands exactly-once
 //! ([`crate::applier`]). Read next: `storage`, then `pending`.
 
 mod pending;
@@ -102,7 +102,9 @@ pub use self::snapshots::{Snapshot, SnapshotError};
 pub use self::start::Start;
 pub use self::storage::{Batch, MemStorage, Persisted, Write};
 use crate::config::{Config, ConfigError, Timing};
-use crate::core::{Core, Input, Proposal, Proposals, RequestError, Restored};
+#[doc(inline)]
+pub use crate::core::RequestError;
+use crate::core::{Core, Input, Proposal, Proposals, Restored};
 use crate::entry::Entry;
 use crate::log_view::View;
 use crate::message::Message;

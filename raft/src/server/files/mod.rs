@@ -8,7 +8,7 @@
 //!     log/           where operations act; only the store decides what lies in here
 //! ```
 //!
-//! Not here: the data and the time of each write ([`crate::store`]), and the thread that waits for operations, which
+//! Not here: the data and the time of each write (`store`), and the thread that waits for operations, which
 //! block. Only Unix is supported, for reads and writes at offsets and for syncs of folders.
 //!
 //! Read next: the modules in the order of their declaration.
@@ -44,8 +44,10 @@ use std::path::{Path, PathBuf};
 pub use folder::{Folder, OpenError};
 pub(super) use leaving::{Leaving, wait_for};
 pub(super) use peers::PeersFile;
+#[doc(hidden)]
 pub use place::{Held, Place, ReadOnly};
 pub use real::Files;
+#[doc(hidden)]
 pub use recorder::{Executed, Recorder};
 pub use snapshots::FolderSnapshots;
 

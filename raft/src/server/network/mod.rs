@@ -10,7 +10,7 @@
 //!
 //! [`Standard`] makes an [`Env`](super::env::Env) of a network, for a server or a client.
 //!
-//! Not here: the bytes on a stream ([`crate::server::frame`]), and deadlines, which the driver sets. The manual is `docs/networks.md`.
+//! Not here: the bytes on a stream (`server::frame`), and deadlines, which the driver sets. The manual is `docs/networks.md`.
 
 mod connection;
 

@@ -1,5 +1,7 @@
 //! Other places than a real folder for a node's log, vote and snapshots.
 //!
+//! [the lower layer]: crate::Server
+//!
 #![doc = include_str!("../../../docs/stores.md")]
 
 mod mem_disk;
@@ -32,4 +34,7 @@ pub(super) use self::restored::move_restored;
 pub use self::shared_snapshots::SharedSnapshots;
 pub use self::snapshots::{SnapshotSink, SnapshotStore, open_snapshot};
 pub use super::files::FolderSnapshots;
+#[doc(inline)]
 pub use crate::store::log_store::{LogBatch, LogOp, LogReply, LogStore};
+#[doc(inline)]
+pub use crate::store::snapshot::{SnapshotFault, SnapshotHeader};
