@@ -7,7 +7,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use tokio::sync::SemaphorePermit;
+use tokio::sync::Semaphore;
 
 use super::events::{Feeder, Hub};
 use crate::applier::StateMachine;
@@ -21,7 +21,7 @@ use crate::process::Effect;
 use crate::server::compiled::Boxed;
 use crate::server::env::Env;
 use crate::server::limits::Limits;
-use crate::server::requests::answers::Answer;
+use crate::server::requests::answers::ReplyTo;
 use crate::server::requests::progress::Progress;
 use crate::server::requests::status::Profile;
 use crate::server::shared_node::SharedNode;
@@ -100,8 +100,8 @@ impl<S: StateMachine + Send + 'static, E: Env> AnyServer for Server<S, E> {
 /// The calls that a handle makes on a [`SharedNode`].
 pub(super) trait AnyNode: Send + Sync {
     fn call(self: Arc<Self>, request: Request) -> Boxed<'static, Reply>;
-    fn ask(&self, request: Request) -> Boxed<'_, Answer>;
-    fn turn(&self) -> Boxed<'_, Option<SemaphorePermit<'_>>>;
+    fn request(&self, request: Request, reply_to: ReplyTo);
+    fn turns(&self) -> &Semaphore;
     fn read_beside(&self, read: Read) -> Result<Lent<Option<Value>>, Read>;
     fn applied(&self) -> Arc<Progress>;
     fn profile(&self) -> &Profile;
@@ -123,12 +123,12 @@ impl<S: StateMachine + Send + 'static, E: Env> AnyNode for SharedNode<S, E> {
         Box::pin(async move { Self::call(&self, request).await })
     }
 
-    fn ask(&self, request: Request) -> Boxed<'_, Answer> {
-        Box::pin(Self::ask(self, request))
+    fn request(&self, request: Request, reply_to: ReplyTo) {
+        Self::request(self, request, reply_to);
     }
 
-    fn turn(&self) -> Boxed<'_, Option<SemaphorePermit<'_>>> {
-        Box::pin(Self::turn(self))
+    fn turns(&self) -> &Semaphore {
+        &self.turns
     }
 
     fn read_beside(&self, read: Read) -> Result<Lent<Option<Value>>, Read> {

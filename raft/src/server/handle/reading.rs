@@ -5,6 +5,7 @@
 use std::panic::resume_unwind;
 
 use bytes::Bytes;
+use tokio::sync::oneshot;
 
 use super::driver::{Read, Value, downcast};
 use super::{Raft, Replicated, Untyped};
@@ -12,7 +13,7 @@ use crate::node::request::{Refused, Reply, Request};
 use crate::server::cluster::Failure;
 use crate::server::compiled::Boxed;
 use crate::server::env::Env;
-use crate::server::requests::answers::Answer;
+use crate::server::requests::answers::{Answer, ReplyTo};
 use crate::types::LogIndex;
 
 /// The pause before a read is tried again, for example during an election.
@@ -83,7 +84,7 @@ impl<E: Env> Untyped<E> {
             self.catch_up(consistency).await?;
             loop {
                 let shared = self.inner.running()?;
-                let turn = shared.turn().await;
+                let turn = shared.turns().acquire().await;
                 match shared.read_beside(read) {
                     Ok(lent) => match lent.await {
                         Ok((_, Ok(Some(result)))) => return Ok(result),
@@ -140,10 +141,12 @@ impl<E: Env> Untyped<E> {
 
     /// Waits until the node could answer a query, and leaves it unanswered.
     async fn confirm(&self, query: Request) -> Result<Result<(), Refused>, Failure> {
-        Ok(match self.inner.running()?.ask(query).await {
-            Answer::Query(..) => Ok(()),
-            Answer::Reply(Reply::Refused(refused), _) => Err(refused),
-            Answer::Reply(..) => Err(Refused::NotReady),
+        let (shared, (caller, answer)) = (self.inner.running()?, oneshot::channel());
+        shared.request(query, ReplyTo::Caller(caller));
+        Ok(match answer.await {
+            Ok(Answer::Query(..)) => Ok(()),
+            Ok(Answer::Reply(Reply::Refused(refused), _)) => Err(refused),
+            Ok(Answer::Reply(..)) | Err(_) => Err(Refused::NotReady),
         })
     }
 }

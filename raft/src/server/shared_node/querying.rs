@@ -35,7 +35,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     }
 
     /// Sends the node a request from within this process. A query comes back when it may be answered.
-    pub(in crate::server) async fn ask(&self, request: Request) -> Answer {
+    async fn ask(&self, request: Request) -> Answer {
         let (caller, answer) = oneshot::channel();
         self.request(request, ReplyTo::Caller(caller));
         answer.await.unwrap_or(Answer::Reply(Reply::Unknown, None))

@@ -156,7 +156,7 @@ impl<E: Env> Survey<E> {
     /// Takes the sample of an idle member. A busy one takes it before its next command.
     async fn sample_now(&self, at: LogIndex) {
         let Ok(shared) = self.inner.running() else { return };
-        let (_turn, applied, surveyed) = (shared.turn().await, shared.applied(), self.inner.hooks.surveyed);
+        let (_turn, applied, surveyed) = (shared.turns().acquire().await, shared.applied(), self.inner.hooks.surveyed);
         let sample: Read = Box::new(move |machine| surveyed(machine).map(|typed| typed.sample(at, applied.index())).and(None));
         if let Ok(lent) = shared.read_beside(sample) {
             drop(lent.await);
