@@ -4,10 +4,9 @@
 //! cargo run --release -p squall-raft --features server --example database
 //! ```
 //!
-//! The server writes some keys, ends, and starts again. It then goes on from the state that the database has kept, and applies only
+//! The node writes some keys, ends, and starts again. It then goes on from the state that the database has kept, and applies only
 //! the commands behind it. A command is `key=value`, and a query is a key.
 
-use std::collections::BTreeMap;
 use std::error::Error;
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -15,13 +14,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use redb::{Database, ReadTransaction, ReadableDatabase as _, ReadableTable as _, TableDefinition, WriteTransaction};
-use squall_raft::applier::snapshot::{Part, RestoreError};
-use squall_raft::node::request::{Reply, Request};
-use squall_raft::server::limits::Limits;
-use squall_raft::{
-    ClusterId, Config, Configuration, Folder, Native, NodeConfig, NodeId, Server, ServerConfig, StateMachine, Tracing,
+use redb::{
+    Database, ReadTransaction, ReadableDatabase as _, ReadableTable as _, ReadableTableMetadata as _, TableDefinition,
+    WriteTransaction,
 };
+use squall_raft::applier::snapshot::{Part, RestoreError};
+use squall_raft::{Raft, Raw, StateMachine};
 
 const PAIRS: TableDefinition<'_, &str, &str> = TableDefinition::new("pairs");
 const NOTES: TableDefinition<'_, (), &[u8]> = TableDefinition::new("notes");
@@ -144,33 +142,15 @@ impl StateMachine for Store {
     }
 }
 
-async fn start(folder: &Path) -> Result<Server<Store, Native>, Box<dyn Error>> {
-    let opened = Folder::open(&folder.join("log"))?;
+async fn start(folder: &Path) -> Result<Raft<Raw<Store>>, Box<dyn Error>> {
+    // The database has a lock, so no other node uses the folder from here on.
+    let store = Store::open(folder, &folder.join(STATE));
     if folder.join(FRESH).exists() {
         fs::remove_dir_all(folder.join(FRESH))?; // A crash may have left some.
     }
     fs::create_dir(folder.join(FRESH))?;
-    let mut raft = Config::new(ClusterId(7), NodeId(1), Configuration::of_voters([NodeId(1)])?);
-    raft.initialize = true;
-    raft.snapshots.entries = 1_000;
-    let config = ServerConfig {
-        boot: opened.boot,
-        limits: Limits::for_config(&raft),
-        listen: "127.0.0.1:0".into(),
-        peers: BTreeMap::new(),
-        node: NodeConfig { raft, machine: Store::open(folder, &folder.join(STATE)) },
-    };
-    Ok(Server::start(Native::new(opened.files), config, Tracing { node: NodeId(1) }).await?)
-}
-
-/// Sends a request until the server leads.
-async fn ask(server: &Server<Store, Native>, request: Request) -> Reply {
-    loop {
-        match server.call(request.clone()).await {
-            Reply::Refused(_) => tokio::time::sleep(std::time::Duration::from_millis(10)).await,
-            reply => return reply,
-        }
-    }
+    println!("the node starts with {} keys in its database", store.database.begin_read()?.open_table(PAIRS)?.len()?);
+    Ok(Raft::builder_for(folder.join("log"), "pairs", store).snapshot_every(1_000).start().await?)
 }
 
 #[tokio::main]
@@ -181,28 +161,19 @@ async fn main() -> Result<(), Box<dyn Error>> {
         fs::remove_dir_all(&folder)?; // Of a run that was stopped.
     }
     fs::create_dir_all(&folder)?;
-    let server = start(&folder).await?;
-    let Reply::Registered { session } = ask(&server, Request::Register).await else { return Err("found no session".into()) };
-    for sequence in 1..=1_500 {
-        let command = format!("key {sequence}=value {sequence}").into();
-        ask(&server, Request::Command { session, sequence, first_outstanding: sequence, command }).await;
+    let raft = start(&folder).await?;
+    for number in 1..=1_500 {
+        raft.apply(format!("key {number}=value {number}").into()).await?;
     }
-    println!("node 1 wrote 1500 keys");
-    server.shutdown().await;
+    println!("the node wrote 1500 keys");
+    raft.shutdown().await?;
+    drop(raft); // This closes the database.
 
-    let server = start(&folder).await?;
-    while server.look(|node| node.core().is_none()) {
-        tokio::time::sleep(std::time::Duration::from_millis(1)).await;
-    }
-    let kept = server.inspect(|node| node.applier().map_or(0, |applier| applier.applied().0));
-    println!("node 1 started again, and its database knew the state up to entry {kept}");
+    let raft = start(&folder).await?;
     for key in ["key 1", "key 1500"] {
-        let Reply::Answered { output, .. } = ask(&server, Request::Query { query: key.into() }).await else {
-            return Err("found no answer".into());
-        };
-        println!("{key}: {}", String::from_utf8_lossy(&output));
+        println!("{key}: {}", String::from_utf8_lossy(&raft.read(|store| store.query(key.as_bytes())).await?));
     }
-    server.shutdown().await;
+    raft.shutdown().await?;
     fs::remove_dir_all(&folder)?;
     Ok(())
 }

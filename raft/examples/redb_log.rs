@@ -4,26 +4,25 @@
 //! cargo run --release -p squall-raft --features server --example redb_log
 //! ```
 //!
-//! The example tests the store against the contract. Then a server writes a key, ends, starts again, and reads the key.
+//! The example tests the store against the contract. Then a node writes a key, ends, starts again, and reads the key.
 
-use std::collections::BTreeMap;
 use std::error::Error;
 use std::ops::Range;
 use std::path::Path;
+use std::time::Duration;
 use std::{fs, io};
 
 use bytes::Bytes;
 use redb::{Database, ReadableDatabase as _, ReadableTable as _, TableDefinition};
 use squall_raft::applier::kv::{Answer, Kv, Operation};
-use squall_raft::server::limits::Limits;
 use squall_raft::server::stores::{LogBatch, LogStore, check_log_store};
-use squall_raft::{ClusterClient, ClusterId, Config, Configuration, Folder, Native, NodeConfig, NodeId, Server, ServerConfig};
+use squall_raft::{Raft, Raw, StateMachine as _};
 
 const RECORDS: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("records");
 const STATE: TableDefinition<'_, (), &[u8]> = TableDefinition::new("state");
 
-const CLUSTER: ClusterId = ClusterId(7);
-const ME: NodeId = NodeId(1);
+/// Long enough for a very busy machine.
+const PATIENCE: Duration = Duration::from_secs(120);
 
 struct RedbLog(Database);
 
@@ -87,15 +86,9 @@ impl LogStore for RedbLog {
 
 type Outcome<T> = Result<T, Box<dyn Error>>;
 
-async fn start(folder: &Path, initialize: bool) -> Outcome<(Server<Kv, Native>, ClusterClient<Native>)> {
-    let Folder { boot, files } = Folder::open(folder)?;
-    let env = Native::new(files).with_log_store(RedbLog::open(&folder.join("log.redb"))?);
-    let raft = Config { initialize, ..Config::new(CLUSTER, ME, Configuration::of_voters([ME])?) };
-    let (limits, listen) = (Limits::for_config(&raft), "127.0.0.1:0".to_owned());
-    let node = NodeConfig { raft, machine: Kv::default() };
-    let server = Server::start(env, ServerConfig { node, boot, listen, peers: BTreeMap::new(), limits }, ()).await?;
-    let client = ClusterClient::new(Native::without_disk(), CLUSTER, &BTreeMap::from([(ME, server.address().to_owned())]));
-    Ok((server, client.within(std::time::Duration::from_secs(120))))
+async fn start(folder: &Path) -> Outcome<Raft<Raw<Kv>>> {
+    let log = RedbLog::open(&folder.join("log.redb"))?;
+    Ok(Raft::builder_for(folder.join("node"), "kv", Kv::default()).log_store(log).start().await?.within(PATIENCE))
 }
 
 #[tokio::main]
@@ -107,13 +100,13 @@ async fn main() -> Outcome<()> {
     println!("the store keeps the contract");
 
     let (key, value) = (Bytes::from("colour"), Bytes::from("green"));
-    let (server, client) = start(&folder, true).await?;
-    client.command(Operation::Put { key: key.clone(), value: value.clone() }.encode()).await?;
-    server.shutdown().await;
+    let raft = start(&folder).await?;
+    raft.apply(Operation::Put { key: key.clone(), value: value.clone() }.encode()).await?;
+    raft.shutdown().await?;
 
-    let (server, client) = start(&folder, false).await?;
-    let found = Answer::decode(&client.query(Operation::Get { key }.encode()).await?);
-    server.shutdown().await;
+    let raft = start(&folder).await?;
+    let found = Answer::decode(&raft.read(|kv| kv.query(&Operation::Get { key }.encode())).await?);
+    raft.shutdown().await?;
     fs::remove_dir_all(&folder)?;
     if found != Some(Answer::Value(Some(value))) {
         return Err(format!("found {found:?} after the restart, expected the value that was written").into());
