@@ -5,7 +5,8 @@ use std::time::Duration;
 use squall_raft::server::env::Env as _;
 use squall_services::objects::{Error, Keys};
 
-use crate::setup::{Cluster, LONG, single, soon};
+use super::setup::{Cluster, single};
+use crate::{LONG, soon};
 
 #[tokio::test]
 async fn a_lease_ends_after_its_last_renewal_although_the_leader_changes() {

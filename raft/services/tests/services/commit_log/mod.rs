@@ -1,30 +1,11 @@
 //! The local log, the distributed log and the replicator.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by a panic")]
-
 mod distributed;
 mod local;
 mod power;
 mod replicator;
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
-
-/// Long enough for a very busy machine.
-const LONG: Duration = Duration::from_secs(90);
-
-async fn soon<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(LONG, future).await.expect("it ends")
-}
-
-async fn until(holds: impl AsyncFn() -> bool) {
-    soon(async {
-        while !holds().await {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    })
-    .await;
-}
 
 /// The path of a folder that does not exist.
 fn folder(name: &str) -> PathBuf {

@@ -1,7 +1,5 @@
 //! The object store on real handles, with a network and disks in memory.
 
-#![expect(clippy::unwrap_used, reason = "a test fails by a panic")]
-
 mod keys;
 mod leases;
 mod setup;

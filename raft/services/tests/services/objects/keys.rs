@@ -4,7 +4,7 @@ use squall_raft::Failure;
 use squall_services::objects::limits::{KEY_BYTES_MAX, TXN_OPS_MAX, VALUE_BYTES_MAX};
 use squall_services::objects::{Condition, Error, Keys, LeaseId, Op, Outcome, Part, Range, Revision, Settings, Txn};
 
-use crate::setup::{Cluster, single};
+use super::setup::{Cluster, single};
 
 fn bytes(count: u64) -> Vec<u8> {
     vec![b'x'; count.try_into().unwrap()]
@@ -100,5 +100,5 @@ async fn a_store_within_a_member_says_when_that_has_ended() {
     let mut watch = store.watch("a", Revision(1));
     cluster.stop(0).await;
     assert_eq!(store.put("a", "").await, Err(Failure::Stopped.into()));
-    assert_eq!(crate::setup::soon(watch.next()).await, Err(Failure::Stopped.into()));
+    assert_eq!(crate::soon(watch.next()).await, Err(Failure::Stopped.into()));
 }

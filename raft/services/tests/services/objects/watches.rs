@@ -2,7 +2,8 @@
 
 use squall_services::objects::{Error, Keys, Op, Revision, Settings, Txn, Watch};
 
-use crate::setup::{Cluster, single, soon};
+use super::setup::{Cluster, single};
+use crate::soon;
 
 /// The next change as a text.
 async fn next(watch: &mut Watch) -> String {

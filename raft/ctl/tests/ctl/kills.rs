@@ -1,8 +1,6 @@
 //! Real processes are killed, and lose their folders, while clients write and read. The checker judges the history.
 //!
-//! This program starts itself as the members, each time with the same command line.
-
-#![expect(clippy::unwrap_used, reason = "helpers of tests fail as tests do")]
+//! The test starts itself as the members, each time with the same settings.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _};
@@ -13,14 +11,17 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use libtest_mimic::{Arguments, Trial};
 use serde::{Deserialize, Serialize};
 use squall_checkers::model::kv::{Input, Kv, Output};
 use squall_checkers::{History, Limits, Operation, Outcome, Verdict, check};
 use squall_raft::{Applying, ClusterClient, Machine, Native, Raft};
 use tokio::runtime::Runtime;
 
-const LONG: Duration = Duration::from_secs(90);
+use crate::LONG;
+
+/// The variables that turn the test into a member.
+const SETTINGS: [&str; 3] = ["SQUALL_KILLS_FOLDER", "SQUALL_KILLS_ADDRESS", "SQUALL_KILLS_LIST"];
+
 const CLIENTS: u64 = 4;
 const KILLS: usize = 8;
 
@@ -45,17 +46,12 @@ impl Machine for Texts {
     }
 }
 
-fn main() {
-    if let [_, role, folder, address, list] = &Vec::from_iter(std::env::args())[..]
-        && role == "member"
-    {
-        return serve(folder, address, list);
+#[test]
+fn no_acknowledged_write_is_lost_or_repeated() {
+    match SETTINGS.map(std::env::var) {
+        [Ok(folder), Ok(address), Ok(list)] => serve(&folder, &address, &list),
+        _ => kill_members(),
     }
-    let test = Trial::test("no_acknowledged_write_is_lost_or_repeated", || {
-        kill_members();
-        Ok(())
-    });
-    libtest_mimic::run(&Arguments::from_args(), vec![test]).exit();
 }
 
 /// Serves until the test closes the standard input.
@@ -84,13 +80,19 @@ impl Drop for Member {
 impl Member {
     fn start(folder: &Path, address: &str, list: &str) -> Self {
         let mut command = Command::new(std::env::current_exe().unwrap());
-        command.arg("member").arg(folder).args([address, list]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        // With one test thread and without `--quiet`, the name of the test would begin the line of the id.
+        command.args(["kills::no_acknowledged_write_is_lost_or_repeated", "--exact", "--nocapture", "--quiet"]);
+        command
+            .envs(SETTINGS.into_iter().zip([folder.to_str().unwrap(), address, list]))
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped());
         Self(command.spawn().unwrap())
     }
 
     /// Waits until it has started, and returns its id.
     fn id(&mut self) -> u64 {
-        BufReader::new(self.0.stdout.take().unwrap()).lines().next().expect("the member starts").unwrap().parse().unwrap()
+        let mut lines = BufReader::new(self.0.stdout.as_mut().unwrap()).lines();
+        lines.find_map(|line| line.unwrap().parse().ok()).expect("the member starts")
     }
 }
 
@@ -122,11 +124,17 @@ async fn work(cluster: ClusterClient<Native>, client: u64, recorder: Arc<Recorde
     }
 }
 
+/// Free addresses below the ports that the system gives out, so that no other test gets one while its member is down.
+fn addresses() -> [String; 3] {
+    #[expect(clippy::disallowed_methods, reason = "two runs of the tests on one machine need different ports")]
+    let mut all = (30_000 + std::process::id() % 200 * 10..32_768).map(|port| format!("127.0.0.1:{port}"));
+    [(); 3].map(|()| all.find(|address| std::net::TcpListener::bind(address).is_ok()).expect("a free port"))
+}
+
 fn kill_members() {
     let place = Path::new(env!("CARGO_TARGET_TMPDIR")).join("kills");
     drop(std::fs::remove_dir_all(&place));
-    let listeners = [(); 3].map(|()| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
-    let addresses = listeners.map(|listener| listener.local_addr().unwrap().to_string());
+    let addresses = addresses();
     let (list, folder) = (addresses.join(","), |at: usize| place.join(at.to_string()));
     let start = |at: usize| Member::start(&folder(at), &addresses[at], &list);
     let mut members = [0, 1, 2].map(start);

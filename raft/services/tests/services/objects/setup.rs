@@ -7,8 +7,7 @@ use squall_raft::server::stores::MemDisk;
 use squall_raft::{ClusterClient, Native, Raft};
 use squall_services::objects::{Objects, Store};
 
-/// Long enough for a very busy machine.
-pub const LONG: Duration = Duration::from_secs(90);
+use crate::LONG;
 
 pub struct Cluster {
     pub network: MemNetwork,
@@ -66,8 +65,4 @@ impl Cluster {
 pub async fn single() -> Store {
     let (_, members) = Raft::cluster_in_memory(1).await.unwrap();
     Store::at(&members[0]).unwrap().within(LONG)
-}
-
-pub async fn soon<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(LONG, future).await.expect("it ends")
 }

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use squall_services::commit_log::{Damage, DamageKind, Log, LogError, LogOptions};
 use squall_sim::Volume;
 
-use crate::{files, flip, folder, record};
+use super::{files, flip, folder, record};
 
 const SHORT: LogOptions = LogOptions::new().segment_bytes(1_000);
 

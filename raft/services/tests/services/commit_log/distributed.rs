@@ -8,7 +8,8 @@ use squall_raft::server::network::{MemNetwork, Standard};
 use squall_raft::{ClusterClient, Failure, Native, Raft};
 use squall_services::commit_log::{BATCH_BYTES_MAX, CommitLog, DistributedLog, Error, Log, LogError, RECORD_BYTES_MAX};
 
-use crate::{LONG, files, flip, folder, record, soon, until};
+use super::{files, flip, folder, record};
+use crate::{LONG, soon, until};
 
 struct Cluster {
     folder: PathBuf,

@@ -5,7 +5,8 @@ use squall_services::commit_log::{Log, LogOptions, Replicator, ReplicatorError};
 use squall_sim::Volume;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::{folder, soon, until};
+use super::folder;
+use crate::{soon, until};
 
 async fn start(network: &MemNetwork, name: &str, volume: &Volume) -> Replicator {
     let address = format!("{name}:1");

@@ -1,7 +1,5 @@
 //! `squallctl` as a process, beside members on loopback.
 
-#![expect(clippy::unwrap_used, reason = "helpers of tests fail as tests do")]
-
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -14,7 +12,7 @@ use serde_json::Value;
 use squall_raft::server::network::Tls;
 use squall_raft::{Applying, Builder, Machine, Raft};
 
-const LONG: Duration = Duration::from_secs(90);
+use crate::LONG;
 
 /// A command that panics.
 const POISON: u64 = 666;

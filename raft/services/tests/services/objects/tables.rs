@@ -3,7 +3,8 @@
 use serde::{Deserialize, Serialize};
 use squall_services::objects::{Commit, Error, Index, Keys, Object, ObjectEvent, Revision, Table};
 
-use crate::setup::{single, soon};
+use super::setup::single;
+use crate::soon;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Task {
