@@ -16,6 +16,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("raft/ctl", &["squall-raft", "squall-checkers", "squall-ctl"]),
     // Likewise. Its tests name itself, to turn the services on, and put them under the storm.
     ("raft/services", &["squall-raft", "squall-checkers", "squall-services", "squall-sim"]),
+    // Likewise. It tests the engine from outside.
+    ("raft/tests", &["squall-raft"]),
     ("raft", &[]),
     // The crates of the simulator, from the bottom up.
     ("sim/allocator", &[]),

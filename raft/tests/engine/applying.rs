@@ -11,8 +11,9 @@ use squall_raft::process::{Boot, Effect, Effects, Input, Process, RequestId};
 use squall_raft::store::{Options, wal::Wal};
 use squall_raft::types::{BootNumber, IoId, LocalTime, LogId, LogIndex, NodeId, SessionId};
 
+use crate::disk::carry_out;
 use crate::member::Event::{Applied, Replied};
-use crate::member::{Member, Told, command, config, write_down};
+use crate::member::{Member, Told, command, config};
 
 /// Delivers all messages and completes all disk operations until nothing is left to do.
 fn talk(members: &mut [Member<Told>; 2]) {
@@ -216,7 +217,7 @@ fn a_node_whose_log_has_lost_its_head_stops_before_it_serves() {
     let mut wal = Wal::boot(Options::from(&config.raft), BootNumber(2), &mut under_way);
     for step in 0..2 {
         while let Some((op, what)) = under_way.pop() {
-            wal.disk_done(op, Ok(write_down(&mut member.files, what)), &mut under_way);
+            wal.disk_done(op, carry_out(&mut member.files, &what), &mut under_way);
         }
         if step == 0 {
             wal.purge(IoId { boot: BootNumber(2), seq: 1 }, LogId::new(1, 1));
@@ -239,7 +240,7 @@ fn a_node_whose_log_has_lost_its_head_stops_before_it_serves() {
             break halted;
         }
         for (op, what) in ops {
-            let result = Ok(write_down(&mut member.files, what));
+            let result = carry_out(&mut member.files, &what);
             node.handle(LocalTime(0), Input::DiskDone { op, result }, &mut effects);
         }
     };

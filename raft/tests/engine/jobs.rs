@@ -1,6 +1,6 @@
 //! A node whose state machine works elsewhere goes on without it, and takes it back.
 //!
-//! Not here: the thread of a server (`tests/server/slow_commands.rs`).
+//! Not here: the thread of a server (`tests/driver/server/slow_commands.rs`).
 
 use bytes::Bytes;
 use squall_raft::applier::StateMachine;

@@ -1,7 +1,7 @@
 //! The engine from outside: its core, its store and its wire format, without sockets or real files. All tests share one binary,
 //! because each binary compiles the engine again.
 //!
-//! Not here: the driver (`server/`), real files (`files/`), killed processes (`kill.rs`).
+//! Not here: the driver (`driver/`), real files and killed processes (`files/`).
 
 mod core_leaves;
 
@@ -14,6 +14,8 @@ mod core_batches;
 mod election_timers;
 
 mod stories;
+
+mod disk;
 
 mod group;
 

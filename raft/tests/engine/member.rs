@@ -1,6 +1,6 @@
 //! One node with its files, whose messages and disk operations are moved by hand.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use bytes::Bytes;
 use squall_raft::applier::StateMachine;
@@ -10,8 +10,10 @@ use squall_raft::message::Message;
 use squall_raft::node::request::{Reply, Request};
 use squall_raft::node::{Node, NodeConfig};
 use squall_raft::observation::Observation;
-use squall_raft::process::{Boot, DiskError, DiskOp, DiskReply, Effect, Effects, FileName, Input, OpId, Process, RequestId};
+use squall_raft::process::{Boot, DiskError, DiskOp, Effect, Effects, Input, OpId, Process as _, RequestId};
 use squall_raft::types::{BootNumber, ClusterId, LocalTime, NodeId, SessionId};
+
+use crate::disk::{Files, carry_out};
 
 /// A state machine that records all applied commands in order.
 #[derive(Clone, Debug, Default)]
@@ -43,7 +45,7 @@ pub struct Member<S: StateMachine> {
     pub node: Node<S>,
     pub boot: Boot,
     pub config: NodeConfig<S>,
-    pub files: BTreeMap<FileName, Vec<u8>>,
+    pub files: Files,
     /// The operations that have not ended.
     pub disk: VecDeque<(OpId, DiskOp)>,
     /// Lets one of the next operations on a snapshot fail: so many later ones succeed before it.
@@ -66,7 +68,7 @@ impl<S: StateMachine> Member<S> {
             node: Node::boot(config.clone(), boot, &mut effects),
             boot,
             config,
-            files: BTreeMap::new(),
+            files: Files::new(),
             disk: VecDeque::new(),
             fails_at: None,
             room: usize::MAX,
@@ -160,7 +162,9 @@ impl<S: StateMachine> Member<S> {
         let Some((op, what)) = self.disk.pop_front() else {
             return false;
         };
-        let result = self.failure(&what).map_or_else(|| Ok(write_down(&mut self.files, what)), Err);
+        let result = self.failure(&what).map_or_else(|| carry_out(&mut self.files, &what), Err);
+        // A node removes the draft of a failed snapshot, even if it could not create it.
+        assert!(result != Err(DiskError::NotFound) || matches!(what, DiskOp::Remove { .. }), "found no file for {what:?}");
         self.input(Input::DiskDone { op, result });
         true
     }
@@ -246,37 +250,4 @@ pub fn config<S>(id: u64, voters: u64, machine: S) -> NodeConfig<S> {
     // The files are in memory, and some tests copy them at each step.
     raft.log.segment_bytes = 4 << 20;
     NodeConfig { raft, machine }
-}
-
-/// A disk that loses nothing. Only the time of completion matters here.
-pub fn write_down(files: &mut BTreeMap<FileName, Vec<u8>>, what: DiskOp) -> DiskReply {
-    let at = |offset: u64| usize::try_from(offset).expect("a small file");
-    match what {
-        DiskOp::Create { file } => _ = files.insert(file, Vec::new()),
-        DiskOp::Write { file, offset, bytes } | DiskOp::WriteSync { file, offset, bytes } => {
-            let (content, end) = (files.get_mut(&file).expect("it was created"), at(offset) + bytes.len());
-            content.resize(content.len().max(end), 0);
-            content[at(offset)..end].copy_from_slice(&bytes);
-        }
-        DiskOp::Allocate { file, len } => {
-            let content = files.get_mut(&file).expect("it was created");
-            content.resize(content.len().max(at(len)), 0);
-        }
-        DiskOp::Truncate { file, len } => files.get_mut(&file).expect("it was created").resize(at(len), 0),
-        DiskOp::Read { file, offset, len } => {
-            let content = &files[&file];
-            let from = at(offset).min(content.len());
-            return DiskReply::Bytes(Bytes::copy_from_slice(&content[from..(from + at(len)).min(content.len())]));
-        }
-        DiskOp::List => {
-            return DiskReply::Files(files.iter().map(|(name, content)| (name.clone(), content.len() as u64)).collect());
-        }
-        DiskOp::Sync { .. } | DiskOp::SyncDir => {}
-        DiskOp::Rename { from, to } => {
-            let content = files.remove(&from).expect("it was created");
-            files.insert(to, content);
-        }
-        DiskOp::Remove { file } => _ = files.remove(&file),
-    }
-    DiskReply::Done
 }

@@ -1,6 +1,6 @@
 //! The production driver under the bundled scenarios: its verdicts, its traffic, and its determinism.
 //!
-//! Not here: the driver on real sockets (`raft/tests/server`), the mutants that are found here (`sim/docs/mutants.md`).
+//! Not here: the driver on real sockets (`raft/tests/driver/server`), the mutants that are found here (`sim/docs/mutants.md`).
 #![cfg(madsim)]
 
 use std::process::Command;

@@ -114,6 +114,7 @@ struct Batch {
     gap_at: u64,
 }
 
+// The larger strategies are boxed. Their nested values would overflow the stack of a test that is not optimised.
 fn near() -> impl Strategy<Value = Near> {
     prop_oneof![
         8 => Just(Near::Same),
@@ -121,7 +122,7 @@ fn near() -> impl Strategy<Value = Near> {
         3 => (1..4u64).prop_map(Near::More),
         1 => Just(Near::Exactly(0)),
         1 => prop_oneof![Just(1 << 59), Just((1 << 60) - 1), Just(1 << 60), Just(u64::MAX - 1), Just(u64::MAX)].prop_map(Near::Exactly),
-    ]
+    ].boxed()
 }
 
 /// Terms rarely jump far, because everything else is stale afterwards.
@@ -154,6 +155,7 @@ fn said() -> impl Strategy<Value = Said> {
         1 => (0..40usize).prop_map(|len| Said::Forward { len }),
         3 => (near(), near()).prop_map(|(tail, matched)| Said::HeartbeatAck { tail, matched }),
     ]
+    .boxed()
 }
 
 fn heard() -> impl Strategy<Value = Heard> {
@@ -185,6 +187,7 @@ fn twist() -> impl Strategy<Value = Twist> {
         2 => near().prop_map(Twist::Matched),
         1 => (0..6u64).prop_map(Twist::Sender),
     ]
+    .boxed()
 }
 
 fn step() -> impl Strategy<Value = Step> {

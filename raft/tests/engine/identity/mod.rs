@@ -6,8 +6,6 @@ mod founding;
 mod renewal;
 mod tails;
 
-use std::collections::BTreeMap;
-
 use bytes::Bytes;
 use squall_raft::core::Core;
 use squall_raft::core::role::Role;
@@ -15,16 +13,16 @@ use squall_raft::membership::Configuration;
 use squall_raft::message::Message;
 use squall_raft::node::request::{Reply, Request};
 use squall_raft::observation::Observation;
-use squall_raft::process::{FileName, Process as _};
+use squall_raft::process::Process as _;
 use squall_raft::types::{NodeId, SessionId};
 
+use crate::disk::Files;
 use crate::group::Group;
 use crate::member::{Event, Member, Told};
 
 const MS: u64 = 1_000_000;
 
 /// The files of a member at one moment.
-type Files = BTreeMap<FileName, Vec<u8>>;
 
 fn voters(nodes: &[u64]) -> Configuration {
     Configuration::of_voters(nodes.iter().copied().map(NodeId)).expect("voters")

@@ -7,7 +7,7 @@ use squall_raft::process::{DiskError, DiskOp, DiskReply, OpId};
 use squall_raft::store::{Identity, Options, StoreError, StoreEvent, wal::Wal};
 use squall_raft::types::{BootNumber, IoId, LogId, Term};
 
-use crate::store::disk::{Disk, Draws, Lies};
+use crate::disk::{Disk, Draws, Lies};
 use crate::store::model::{Do, Ended, Life, Planted};
 
 /// Segments of a few frames, so that a short program causes rotations. No zeros are written ahead.

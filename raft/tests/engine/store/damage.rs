@@ -13,7 +13,7 @@ use squall_raft::store::writer::FrameWriter;
 use squall_raft::store::{Fault, Identity, Options, Recovered, StoreError, StoreEvent, wal::Wal};
 use squall_raft::types::{BootNumber, IoId, LogId, LogIndex, NodeId, Term};
 
-use crate::store::disk::{Disk, Draws};
+use crate::disk::{Disk, Draws};
 
 const SEGMENT: SegmentId = SegmentId { base: LogIndex(1), unique: 1 << 32 | 1 };
 

@@ -8,8 +8,8 @@
 use proptest::prelude::*;
 use squall_raft::store::Options;
 
+use crate::disk::Draws;
 use crate::store::crash::{any_step, go_on, live, options, program, zeroing};
-use crate::store::disk::Draws;
 use crate::store::model::{Do, Ended, Life, Planted};
 
 /// A store whose process was killed after `after` operations. The page cache holds all its writes. `None` if the program ended

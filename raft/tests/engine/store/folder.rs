@@ -6,7 +6,7 @@ use squall_raft::store::format::{FileHeader, SegmentId};
 use squall_raft::store::{Fault, Identity, Options, StoreError, StoreEvent, wal::Wal};
 use squall_raft::types::{BootNumber, ClusterId, Incarnation, LogId, LogIndex, NodeId, Peer};
 
-use crate::store::disk::Disk;
+use crate::disk::Disk;
 
 const ME: Identity = Identity { cluster: ClusterId(7), me: Peer { node: NodeId(2), incarnation: Incarnation(1) } };
 

@@ -18,7 +18,7 @@ use squall_raft::store::snapshot::SnapshotHeader;
 use squall_raft::store::{Identity, Options, Recovered, StoreEvent, wal::Wal};
 use squall_raft::types::{BootNumber, ClusterId, Incarnation, IoId, LogId, LogIndex, NodeId, Peer, Term};
 
-use crate::store::disk::{Disk, Draws};
+use crate::disk::{Disk, Draws};
 
 type Files = Vec<(FileName, Vec<u8>)>;
 
@@ -137,7 +137,7 @@ fn expected() -> (HardState, LogId, Vec<Found>) {
 }
 
 fn folder(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../testdata").join(name)
 }
 
 /// The golden files. If there are none and `UPDATE` is set, writes them first.

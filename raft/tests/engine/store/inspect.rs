@@ -7,7 +7,7 @@ use squall_raft::store::inspect::{Found, Walk};
 use squall_raft::store::recovery::{DryRun, Forecast};
 use squall_raft::store::{Identity, StoreError};
 
-use crate::store::disk::Disk;
+use crate::disk::Disk;
 use crate::store::folders::random::{any_harm, any_step};
 use crate::store::folders::sample::{Files, Sample, frames, recover, small};
 use crate::store::folders::{program, samples};

@@ -7,7 +7,7 @@ use squall_raft::process::{DiskError, DiskOp, DiskReply, OpId};
 use squall_raft::store::{Identity, Options, Recovered, StoreEvent, wal::Wal};
 use squall_raft::types::{BootNumber, IoId, LogId, LogIndex};
 
-use crate::store::disk::{Disk, Draws};
+use crate::disk::{Disk, Draws};
 
 /// Segments of a few entries.
 fn options() -> Options {

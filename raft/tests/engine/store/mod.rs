@@ -1,8 +1,6 @@
 //! The store on a failing disk: crashes at every operation, damage to every byte, foreign files.
 //!
-//! Read in this order: the disk, the model of permitted losses, then the tests.
-
-mod disk;
+//! Read in this order: [the disk](crate::disk), the model of permitted losses, then the tests.
 
 mod model;
 

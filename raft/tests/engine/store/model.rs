@@ -8,7 +8,7 @@ use squall_raft::process::{DiskOp, DiskReply, OpId};
 use squall_raft::store::{Options, Recovered, StoreEvent, wal::Wal};
 use squall_raft::types::{BootNumber, IoId, LogId, LogIndex, NodeId};
 
-use crate::store::disk::{Disk, Draws, Lies};
+use crate::disk::{Disk, Draws, Lies};
 
 /// The state that a node knows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -290,7 +290,7 @@ impl Life {
     fn is_spared(&self, what: &DiskOp) -> bool {
         let DiskOp::Write { file, bytes, .. } = what else { return false };
         let recovers = self.wal.as_ref().is_some_and(|wal| wal.segments() == 0);
-        let is_zeros = bytes.iter().all(|byte| *byte == 0);
+        let is_zeros = *bytes == vec![0; bytes.len()];
         let is_backup = file.0.ends_with(".new");
         let Planted { no_zeros_at_boot, no_renewal_at_boot, no_backup_at_boot, .. } = self.planted;
         recovers

@@ -6,7 +6,7 @@ use squall_raft::process::{DiskError, DiskOp, DiskReply, OpId};
 use squall_raft::store::{Identity, Options, Recovered, StoreError, StoreEvent, wal::Wal};
 use squall_raft::types::{BootNumber, IoId, LogId, LogIndex, Term};
 
-use crate::store::disk::{Disk, Draws};
+use crate::disk::{Disk, Draws};
 
 /// Which pending operation ends next.
 #[derive(Clone, Copy, Debug)]

@@ -7,7 +7,7 @@ use squall_raft::store::format::SegmentId;
 use squall_raft::store::repair::{Change, Next, Plan, Planner};
 use squall_raft::store::{Fault, Identity, StoreError};
 
-use crate::store::disk::{Disk, Draws};
+use crate::disk::{Disk, Draws};
 use crate::store::folders::random::{self, any_harm, any_step};
 use crate::store::folders::sample::{Files, Sample, damaged_beside, recover, small};
 use crate::store::folders::{program, samples, with};

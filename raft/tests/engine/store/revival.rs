@@ -13,8 +13,8 @@ use squall_raft::store::snapshot::{SnapshotHeader, aside_name, file_name, put_re
 use squall_raft::store::{Identity, Options, Recovered, StoreEvent, wal::Wal};
 use squall_raft::types::{BootNumber, ClusterId, LogId, LogIndex, NodeId, Term};
 
+use crate::disk::{Disk, Draws};
 use crate::store::crash::live;
-use crate::store::disk::{Disk, Draws};
 use crate::store::folders::sample::{Files, Sample, frames, options, recover};
 use crate::store::model::{Do, Ended, Life, Planted};
 

@@ -2,7 +2,7 @@
 //!
 //! Each new file `*.story` is a new test and needs no code. `interpreter.rs` describes the language, and `README.md` names the
 //! rule of the paper that each story shows.
-//! `INSTA_UPDATE=always cargo test -p squall-raft --test engine stories` rewrites the snapshots, but never in CI.
+//! `INSTA_UPDATE=always cargo test -p squall-raft-tests --test engine stories` rewrites the snapshots, but never in CI.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use super::cluster::Setup;
 use super::interpreter::{Failure, Story};
 
 fn folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/engine/stories")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("engine/stories")
 }
 
 fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {

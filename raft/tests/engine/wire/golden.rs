@@ -11,7 +11,7 @@ use crate::wire::hostile::{TIGHT, encoded};
 use crate::wire::samples::{Sample, samples};
 
 fn folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/golden/wire-v1")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("golden/wire-v1")
 }
 
 fn path(sample: &Sample) -> PathBuf {

@@ -14,7 +14,7 @@ use squall_raft::store::{Fault, StoreError};
 use squall_raft::types::LogIndex;
 
 use self::sample::{Files, Outcome, Sample, damaged_beside, frames, outcome, recover, small};
-use crate::store::disk::Draws;
+use crate::disk::Draws;
 use crate::store::model::Do;
 
 /// Votes, entries of one and of several sectors, truncations within and across segments, and a purge that removes segments.

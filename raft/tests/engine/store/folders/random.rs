@@ -12,7 +12,7 @@ use squall_raft::store::reader::{Frame, Record};
 
 use super::sample::{Files, Outcome, Sample, damaged_beside, frames, outcome, small};
 use super::{header, with};
-use crate::store::disk::Draws;
+use crate::disk::Draws;
 use crate::store::model::Do;
 
 /// One kind of damage to a folder.

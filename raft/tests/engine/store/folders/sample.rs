@@ -7,7 +7,7 @@ use squall_raft::store::reader::{Frame, Reader, Step};
 use squall_raft::store::{Identity, Options, Recovered, StoreError, StoreEvent, wal::Wal};
 use squall_raft::types::BootNumber;
 
-use crate::store::disk::Disk;
+use crate::disk::Disk;
 use crate::store::model::{Do, Ended, Life, Planted, State};
 
 /// Names and contents, oldest first.

@@ -10,7 +10,7 @@ use squall_raft::store::{Options, StoreEvent, wal::Wal};
 use squall_raft::types::BootNumber;
 
 use super::sample::{Files, Outcome, Sample, options, outcome, small};
-use crate::store::disk::{Disk, Draws};
+use crate::disk::{Disk, Draws};
 
 /// A sample whose last frame has lost its last sector. Behind it lie the remains of a torn write, from the given sector on.
 fn rotten_then_torn(preallocate: bool, torn_from_sector: usize) -> (Sample, Files) {

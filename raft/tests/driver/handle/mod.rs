@@ -1,0 +1,14 @@
+//! The typed handle, on a network and disks in memory unless a test needs real ones.
+
+mod admin;
+mod calls;
+mod founding;
+mod health;
+mod hosts;
+mod joining;
+mod mistakes;
+mod routine;
+mod services;
+mod told;
+mod values;
+mod versions;

@@ -1,0 +1,15 @@
+//! The parts that all tests of the driver share. [`Setup`] starts each server.
+
+mod log;
+mod machine;
+mod places;
+mod requests;
+mod setup;
+mod waiting;
+
+pub use self::log::Log;
+pub use self::machine::{Behaviour, Machine};
+pub use self::places::{addresses, folder, test_name, unused_path};
+pub use self::requests::{ask, client_env, connect, get, put, read, register, value, write};
+pub use self::setup::{CLUSTER, HOUR, MS, Setup, committed, leader, leads};
+pub use self::waiting::{GLANCE, PATIENCE, eventually, in_time, no_task_is_left, until};
