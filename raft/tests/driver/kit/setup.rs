@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
+use squall_raft::applier::erased::AnyMachine;
+use squall_raft::applier::kv::Kv;
 use squall_raft::config::Config;
 use squall_raft::membership::Configuration;
 use squall_raft::node::NodeConfig;
@@ -14,7 +16,7 @@ use squall_raft::server::native::Native;
 use squall_raft::server::{Server, ServerConfig, StartError};
 use squall_raft::types::{BootNumber, ClusterId, NodeId};
 
-use super::{GLANCE, Machine, in_time, until};
+use super::{GLANCE, in_time, until};
 
 pub const CLUSTER: ClusterId = ClusterId(7);
 pub const MS: u64 = 1_000_000;
@@ -28,7 +30,7 @@ pub struct Setup {
     pub limits: Limits,
     pub listen: String,
     pub peers: BTreeMap<NodeId, String>,
-    pub machine: Machine,
+    pub machine: AnyMachine,
 }
 
 impl Setup {
@@ -43,7 +45,7 @@ impl Setup {
     /// A server with the limits that suit these settings. It listens at its address in `peers`, or else on any free port.
     pub fn of(raft: Config, peers: BTreeMap<NodeId, String>) -> Self {
         let listen = peers.get(&raft.me.node).map_or("127.0.0.1:0", String::as_str).to_owned();
-        Self { limits: Limits::for_config(&raft), raft, listen, peers, machine: Machine::default() }
+        Self { limits: Limits::for_config(&raft), raft, listen, peers, machine: AnyMachine::new(Kv::default()) }
     }
 
     /// The only member, on any free port.
@@ -84,7 +86,7 @@ impl Setup {
         Self::of(raft, peers)
     }
 
-    pub fn config(&self, boot: BootNumber) -> ServerConfig<Machine> {
+    pub fn config(&self, boot: BootNumber) -> ServerConfig<AnyMachine> {
         ServerConfig {
             node: NodeConfig { raft: self.raft.clone(), machine: self.machine.clone() },
             boot,
@@ -95,13 +97,13 @@ impl Setup {
     }
 
     /// Starts from a folder that must not be in use.
-    pub async fn start(&self, folder: &Path) -> Server<Machine, Native> {
+    pub async fn start(&self, folder: &Path) -> Server<AnyMachine, Native> {
         let Folder { boot, files } = Folder::open(folder).expect("a folder that nobody uses");
         self.start_in(Native::new(files), boot).await
     }
 
     /// Like [`Self::start`], in a given environment. Waits until the port is free.
-    pub async fn start_in<E: Env>(&self, env: E, boot: BootNumber) -> Server<Machine, E> {
+    pub async fn start_in<E: Env>(&self, env: E, boot: BootNumber) -> Server<AnyMachine, E> {
         in_time("a free port", async {
             loop {
                 match Server::start(env.clone(), self.config(boot), ()).await {
@@ -118,15 +120,15 @@ impl Setup {
 }
 
 /// Waits until this node leads.
-pub async fn leads<E: Env>(server: &Server<Machine, E>, node: u64) {
+pub async fn leads<E: Env>(server: &Server<AnyMachine, E>, node: u64) {
     until("that the node leads", || leader(server) == Some(NodeId(node))).await;
 }
 
-pub fn leader<E: Env>(server: &Server<Machine, E>) -> Option<NodeId> {
+pub fn leader<E: Env>(server: &Server<AnyMachine, E>) -> Option<NodeId> {
     server.look(|node| node.core().and_then(|core| core.leader()))
 }
 
 /// The commit index; zero while the server starts.
-pub fn committed<E: Env>(server: &Server<Machine, E>) -> u64 {
+pub fn committed<E: Env>(server: &Server<AnyMachine, E>) -> u64 {
     server.look(|node| node.core().map_or(0, |core| core.commit_index().0))
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::applier::kv::{Answer, Operation};
 use squall_raft::server::StartError;
 use squall_raft::server::client::{Client, Options};
@@ -10,9 +11,9 @@ use squall_raft::server::limits::Limits;
 use squall_raft::server::network::{Network, Standard};
 use squall_raft::{ClusterClient, Folder, Native, NodeId, Server};
 
-use crate::kit::{CLUSTER, HOUR, MS, Machine, PATIENCE, Setup, committed, folder, until};
+use crate::kit::{CLUSTER, HOUR, MS, PATIENCE, Setup, committed, folder, until};
 
-pub type Node = Server<Machine, Standard>;
+pub type Node = Server<AnyMachine, Standard>;
 
 /// The voters of a test, numbered from 1, and the settings that they share.
 pub struct Cluster {

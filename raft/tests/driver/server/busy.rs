@@ -2,12 +2,13 @@
 
 use std::sync::atomic::Ordering;
 
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::server::Server;
 use squall_raft::server::Shutdown;
 use squall_raft::server::codec::Incoming;
 use tokio::io::{AsyncReadExt as _, DuplexStream};
 
-use crate::kit::{HOUR, MS, Machine, Setup, folder, in_time, no_task_is_left, until};
+use crate::kit::{HOUR, MS, Setup, folder, in_time, no_task_is_left, until};
 use crate::server::piped::{self, Outside, Piped};
 use crate::server::raw::{Raw, hello, hello_bytes};
 
@@ -27,14 +28,14 @@ fn patient() -> Setup {
 }
 
 /// The server cannot dial node 2, so node 2 dials the server.
-async fn start(setup: &Setup, test: &str) -> (Server<Machine, Piped>, Outside) {
+async fn start(setup: &Setup, test: &str) -> (Server<AnyMachine, Piped>, Outside) {
     let (server, mut outside) = piped::start(setup, &folder(test), PIPE_BYTES).await;
     outside.refuse_dials().await;
     (server, outside)
 }
 
 /// Connects as node 2 and reads only the handshake. On return, the server is writing another message.
-async fn stuck(server: &Server<Machine, Piped>, outside: &Outside) -> Raw<DuplexStream> {
+async fn stuck(server: &Server<AnyMachine, Piped>, outside: &Outside) -> Raw<DuplexStream> {
     let before = server.stats().frames_sent;
     let mut raw = Raw::on(outside.dial());
     raw.say(&hello_bytes(&hello(Some(2)))).await;

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::server::client::Client;
 use squall_raft::server::native::Native;
@@ -10,7 +11,7 @@ use squall_raft::server::{Server, Shutdown};
 use squall_raft::types::{BootNumber, LogIndex, NodeId};
 
 use crate::kit::{
-    HOUR, Machine, Setup, addresses, client_env, connect, eventually, folder, in_time, leader, no_task_is_left, put, until, value,
+    HOUR, Setup, addresses, client_env, connect, eventually, folder, in_time, leader, no_task_is_left, put, until, value,
 };
 use crate::server::raw::{Raw, hello, hello_bytes};
 
@@ -21,7 +22,7 @@ const TASKS: usize = 5 + 2 * 2;
 pub struct Cluster {
     folder: PathBuf,
     pub addresses: [String; 3],
-    servers: Vec<Option<Server<Machine, Native>>>,
+    servers: Vec<Option<Server<AnyMachine, Native>>>,
     forward_proposals: bool,
     clients: Vec<Client<Native>>,
 }
@@ -65,7 +66,7 @@ impl Cluster {
         no_task_is_left().await;
     }
 
-    fn running(&self) -> impl Iterator<Item = &Server<Machine, Native>> {
+    fn running(&self) -> impl Iterator<Item = &Server<AnyMachine, Native>> {
         self.servers.iter().flatten()
     }
 
@@ -111,7 +112,7 @@ impl Cluster {
     }
 
     fn applied(&self) -> Vec<Option<LogIndex>> {
-        let of = |server: &Server<Machine, Native>| server.inspect(|node| node.applier().map(|applier| applier.applied()));
+        let of = |server: &Server<AnyMachine, Native>| server.inspect(|node| node.applier().map(|applier| applier.applied()));
         self.running().map(of).collect()
     }
 }

@@ -8,15 +8,14 @@ use std::process::Command;
 
 use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::server::Server;
 use squall_raft::server::codec::Incoming;
 use squall_raft::server::env::Env as _;
 use squall_raft::server::files::Folder;
 use squall_raft::server::native::Native;
 
-use crate::kit::{
-    HOUR, Log, Machine, Setup, addresses, client_env, connect, folder, in_time, leads, register, test_name, until, write,
-};
+use crate::kit::{HOUR, Log, Setup, addresses, client_env, connect, folder, in_time, leads, register, test_name, until, write};
 use crate::server::raw::{Raw, hello, hello_bytes};
 
 /// Set in the child process.
@@ -58,7 +57,7 @@ fn small_segments(mut setup: Setup) -> Setup {
     setup
 }
 
-async fn write_segments(server: &Server<Machine, Native>, folder: &Path) {
+async fn write_segments(server: &Server<AnyMachine, Native>, folder: &Path) {
     let client = connect(&client_env(folder), 1, server.address());
     let session = register(&client).await;
     let used_up = use_up();

@@ -6,17 +6,16 @@ use std::path::Path;
 use std::sync::mpsc;
 
 use bytes::Bytes;
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::process::{DiskOp, DiskReply};
 use squall_raft::server::Server;
 use squall_raft::server::env::Env as _;
 use squall_raft::server::files::Folder;
 use squall_raft::server::native::Native;
 
-use crate::kit::{
-    Machine, Setup, addresses, client_env, connect, folder, in_time, leads, no_task_is_left, read, register, until, write,
-};
+use crate::kit::{Setup, addresses, client_env, connect, folder, in_time, leads, no_task_is_left, read, register, until, write};
 
-async fn start(setup: &Setup, folder: &Path) -> Server<Machine, Native> {
+async fn start(setup: &Setup, folder: &Path) -> Server<AnyMachine, Native> {
     let Folder { boot, files } = Folder::open(folder).expect("the folder of a server that was dropped");
     Server::start(Native::new(files), setup.config(boot), ()).await.expect("the address of a server that was dropped")
 }

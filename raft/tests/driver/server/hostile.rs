@@ -5,6 +5,7 @@
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
 use proptest::test_runner::{Config, TestRunner};
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::message::{Body, Envelope, Message};
 use squall_raft::node::request::{Reply, Request};
 use squall_raft::server::client::Client;
@@ -17,8 +18,7 @@ use squall_raft::server::{Server, Shutdown};
 use squall_raft::types::{BootNumber, ClusterId, LogIndex, NodeId, SessionId, Term};
 
 use crate::kit::{
-    CLUSTER, HOUR, Machine, Setup, addresses, client_env, connect, folder, get, in_time, no_task_is_left, put, read, register,
-    until,
+    CLUSTER, HOUR, Setup, addresses, client_env, connect, folder, get, in_time, no_task_is_left, put, read, register, until,
 };
 use crate::server::raw::{Raw, hello, hello_bytes, member, request_bytes};
 
@@ -32,7 +32,7 @@ enum As {
 
 /// A server under attack, and a client that must stay unaffected.
 struct Siege {
-    server: Server<Machine, Native>,
+    server: Server<AnyMachine, Native>,
     client: Client<Native>,
     session: SessionId,
     writes: u64,

@@ -6,18 +6,19 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::server::Server;
 use squall_raft::server::native::Native;
 use squall_raft::types::NodeId;
 use squall_raft::{Configuration, Node};
 
-use crate::kit::{Machine, Setup, addresses, folder, in_time, leads, until};
+use crate::kit::{Setup, addresses, folder, in_time, leads, until};
 
-fn voters(node: &Node<Machine>) -> Option<Vec<NodeId>> {
+fn voters(node: &Node<AnyMachine>) -> Option<Vec<NodeId>> {
     node.core().map(|core| core.membership().voters().to_vec())
 }
 
-async fn start(me: u64, addresses: &[String], root: &Path) -> Server<Machine, Native> {
+async fn start(me: u64, addresses: &[String], root: &Path) -> Server<AnyMachine, Native> {
     Setup::voter(me, addresses).start(&root.join(me.to_string())).await
 }
 

@@ -6,12 +6,13 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 
 use bytes::Bytes;
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::node::request::{Reply, Request};
 use squall_raft::server::Server;
 use squall_raft::server::env::Env as _;
 use squall_raft::server::native::Native;
 
-use crate::kit::{Machine, Setup, client_env, folder, get, in_time, leads, put, value};
+use crate::kit::{Setup, client_env, folder, get, in_time, leads, put, value};
 
 struct Unpark(Thread);
 
@@ -43,7 +44,7 @@ async fn on_a_plain_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_thread_without_tokio_may_ask_for_anything() {
-    let server: Arc<Server<Machine, Native>> = Arc::new(Setup::single().start(&folder("plain-thread")).await);
+    let server: Arc<Server<AnyMachine, Native>> = Arc::new(Setup::single().start(&folder("plain-thread")).await);
     leads(&server, 1).await;
     let shared = Arc::clone(&server);
     on_a_plain_thread(move || {

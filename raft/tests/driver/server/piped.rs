@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::message::{Body, Message};
 use squall_raft::node::Node;
 use squall_raft::process::{DiskError, DiskOp, DiskReply, Effect, Input};
@@ -19,7 +20,7 @@ use tokio::io::DuplexStream;
 use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 
-use crate::kit::{Machine, Setup};
+use crate::kit::Setup;
 
 /// An environment in which the server dials the test, and the test dials the server.
 #[derive(Clone)]
@@ -84,7 +85,7 @@ impl Clock {
 }
 
 /// Like [`start`], with a clock that the test controls.
-pub async fn start_on_a_clock(setup: &Setup, folder: &Path, pipe_bytes: usize) -> (Server<Machine, Piped>, Outside, Clock) {
+pub async fn start_on_a_clock(setup: &Setup, folder: &Path, pipe_bytes: usize) -> (Server<AnyMachine, Piped>, Outside, Clock) {
     let (clock, shown) = watch::channel(0);
     let (server, outside) = start_with(setup, folder, pipe_bytes, Some(shown)).await;
     (server, outside, Clock(clock))
@@ -103,7 +104,7 @@ pub fn for_a_client(pipe_bytes: usize) -> (Piped, mpsc::UnboundedReceiver<Duplex
 }
 
 /// Starts a server. On a single-threaded runtime, none of its tasks has run yet on return.
-pub async fn start(setup: &Setup, folder: &Path, pipe_bytes: usize) -> (Server<Machine, Piped>, Outside) {
+pub async fn start(setup: &Setup, folder: &Path, pipe_bytes: usize) -> (Server<AnyMachine, Piped>, Outside) {
     start_with(setup, folder, pipe_bytes, None).await
 }
 
@@ -113,7 +114,7 @@ pub async fn start_with(
     folder: &Path,
     pipe_bytes: usize,
     clock: Option<watch::Receiver<u64>>,
-) -> (Server<Machine, Piped>, Outside) {
+) -> (Server<AnyMachine, Piped>, Outside) {
     let Folder { boot, files } = Folder::open(&folder.join("node")).expect("a folder that nobody uses");
     let (dials, dialled) = mpsc::unbounded_channel();
     let (listener, knocks) = mpsc::unbounded_channel();
@@ -213,14 +214,14 @@ struct Counting {
     disk_ops: Arc<UnderWay>,
 }
 
-impl Tap<Machine> for Counting {
-    fn input(&mut self, _now: LocalTime, input: &Input<Node<Machine>>) {
+impl Tap<AnyMachine> for Counting {
+    fn input(&mut self, _now: LocalTime, input: &Input<Node<AnyMachine>>) {
         if matches!(input, Input::DiskDone { .. }) {
             self.disk_ops.now.fetch_sub(1, Ordering::SeqCst);
         }
     }
 
-    fn effect(&mut self, _now: LocalTime, effect: &Effect<Node<Machine>>) {
+    fn effect(&mut self, _now: LocalTime, effect: &Effect<Node<AnyMachine>>) {
         if matches!(effect, Effect::Send { message: Message { body: Body::Heartbeat { .. }, .. }, .. }) {
             self.heartbeats.fetch_add(1, Ordering::SeqCst);
         }

@@ -3,6 +3,8 @@
 use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
+use squall_raft::applier::StateMachine;
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::applier::kv::Operation;
 use squall_raft::limit::Limit;
 use squall_raft::message::{Body, Envelope, Message};
@@ -16,8 +18,8 @@ use squall_raft::types::{BootNumber, LogIndex, SessionId, Term};
 use tokio::sync::Semaphore;
 
 use crate::kit::{
-    Behaviour, CLUSTER, HOUR, Machine, Setup, client_env, connect, folder, get, in_time, leads, no_task_is_left, put, read,
-    register, until, value, write,
+    CLUSTER, HOUR, Setup, client_env, connect, folder, get, in_time, leads, no_task_is_left, put, read, register, until, value,
+    write,
 };
 use crate::server::piped;
 use crate::server::raw::{Raw, hello, hello_bytes, member, request_bytes};
@@ -142,12 +144,21 @@ async fn limits_without_a_meaning_are_refused_by_name() {
 }
 
 /// A state machine that panics at the command `break`.
+#[derive(Clone)]
 struct Fragile;
 
-impl Behaviour for Fragile {
-    fn query(&self, command: &[u8]) -> Bytes {
+impl StateMachine for Fragile {
+    fn apply(&mut self, command: &[u8]) -> Bytes {
         assert_ne!(command, b"break", "the test wants this panic");
         Bytes::copy_from_slice(command)
+    }
+
+    fn query(&self, query: &[u8]) -> Bytes {
+        Bytes::copy_from_slice(query)
+    }
+
+    fn digest(&self) -> u64 {
+        0
     }
 }
 
@@ -155,7 +166,7 @@ impl Behaviour for Fragile {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_panic_within_the_node_halts_it() {
     let folder = folder("panic");
-    let server = Setup { machine: Machine::with(Fragile), ..Setup::single() }.start(&folder.join("node")).await;
+    let server = Setup { machine: AnyMachine::new(Fragile), ..Setup::single() }.start(&folder.join("node")).await;
     let env = client_env(&folder);
     let client = connect(&env, 1, server.address());
     let session = register(&client).await;
@@ -223,7 +234,7 @@ fn answer_of_term(term: Term) -> bytes::BytesMut {
     bytes
 }
 
-async fn until_applied(server: &Server<Machine, piped::Piped>, session: SessionId) -> Reply {
+async fn until_applied(server: &Server<AnyMachine, piped::Piped>, session: SessionId) -> Reply {
     in_time("an answer", async {
         loop {
             match server.call(put(session, 1, "key", b"value")).await {

@@ -1,13 +1,13 @@
 //! A server goes on while a command takes its time.
 
 use std::path::Path;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use squall_raft::applier::StateMachine as _;
+use squall_raft::applier::StateMachine;
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::core::Core;
 use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::server::Server;
@@ -15,21 +15,21 @@ use squall_raft::server::codec::{self, Incoming};
 use squall_raft::server::native::Native;
 use squall_raft::types::LogIndex;
 
-use crate::kit::{
-    Behaviour, HOUR, Machine, Setup, client_env, committed, connect, folder, in_time, no_task_is_left, register, until,
-};
+use crate::kit::{HOUR, Setup, client_env, committed, connect, folder, in_time, no_task_is_left, register, until};
 use crate::server::piped;
 use crate::server::raw::{Raw, hello, hello_bytes, request_bytes};
 
 /// The number of applied commands. The command `wait` tells the test that it has begun, and waits for it.
+#[derive(Clone)]
 struct Slow {
-    applied: AtomicU64,
+    applied: u64,
     begun: SyncSender<()>,
-    may_end: Mutex<Receiver<()>>,
+    may_end: Arc<Mutex<Receiver<()>>>,
     _database: Option<Database>,
 }
 
 /// A handle to a database, which takes its time to close.
+#[derive(Clone)]
 struct Database {
     _open: Arc<()>,
 }
@@ -41,13 +41,14 @@ impl Drop for Database {
     }
 }
 
-impl Behaviour for Slow {
-    fn apply(&self, command: &[u8]) -> Bytes {
+impl StateMachine for Slow {
+    fn apply(&mut self, command: &[u8]) -> Bytes {
         if command == b"wait" {
             self.begun.send(()).expect("the test is there");
             self.may_end.lock().expect("no panic").recv().expect("the test is there");
         }
-        (self.applied.fetch_add(1, Ordering::SeqCst) + 1).to_string().into()
+        self.applied += 1;
+        self.applied.to_string().into()
     }
 
     fn query(&self, query: &[u8]) -> Bytes {
@@ -55,18 +56,22 @@ impl Behaviour for Slow {
             #[expect(clippy::disallowed_methods, reason = "a real thread must be slow here")]
             std::thread::sleep(Duration::from_millis(20));
         }
-        self.applied.load(Ordering::SeqCst).to_string().into()
+        self.applied.to_string().into()
+    }
+
+    fn digest(&self) -> u64 {
+        self.applied
     }
 }
 
 /// A state machine, and the test's ends of the channels: the command has begun, and it may end.
-fn slow(database: Option<Database>) -> (Machine, Receiver<()>, SyncSender<()>) {
+fn slow(database: Option<Database>) -> (AnyMachine, Receiver<()>, SyncSender<()>) {
     let (begun, has_begun) = sync_channel(1);
     let (end, may_end) = sync_channel(1);
-    (Machine::with(Slow { applied: 0.into(), begun, may_end: may_end.into(), _database: database }), has_begun, end)
+    (AnyMachine::new(Slow { applied: 0, begun, may_end: Arc::new(Mutex::new(may_end)), _database: database }), has_begun, end)
 }
 
-async fn start(folder: &Path, database: Option<Database>) -> (Server<Machine, Native>, Receiver<()>, SyncSender<()>) {
+async fn start(folder: &Path, database: Option<Database>) -> (Server<AnyMachine, Native>, Receiver<()>, SyncSender<()>) {
     let (machine, has_begun, end) = slow(database);
     (Setup { machine, ..Setup::single() }.start(&folder.join("node")).await, has_begun, end)
 }

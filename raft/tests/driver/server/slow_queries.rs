@@ -4,11 +4,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use squall_raft::applier::StateMachine;
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::node::request::{Reply, Request};
 use squall_raft::server::codec::Incoming;
 use tokio::sync::watch;
 
-use crate::kit::{Behaviour, HOUR, MS, Machine, Setup, committed, folder, until};
+use crate::kit::{HOUR, MS, Setup, committed, folder, until};
 use crate::server::piped;
 use crate::server::raw::{Raw, hello, hello_bytes, request_bytes};
 
@@ -22,10 +24,18 @@ struct Slow {
     heartbeats: Arc<OnceLock<Arc<AtomicU64>>>,
 }
 
-impl Behaviour for Slow {
+impl StateMachine for Slow {
+    fn apply(&mut self, _: &[u8]) -> Bytes {
+        Bytes::new()
+    }
+
     fn query(&self, _: &[u8]) -> Bytes {
         self.clock.send_modify(|now| *now += QUERY_NS);
         self.heartbeats.get().expect("a server that runs").load(Ordering::SeqCst).to_string().into()
+    }
+
+    fn digest(&self) -> u64 {
+        0
     }
 }
 
@@ -44,7 +54,7 @@ async fn heartbeats_go_on(count: u64) {
     (setup.limits.handshake_ns, setup.limits.write_ns, setup.raft.timing.disk_stall_ns) = (HOUR, HOUR, HOUR);
     let (clock, shown) = watch::channel(0);
     let machine = Slow { clock: clock.clone(), heartbeats: Arc::default() };
-    setup.machine = Machine::with(machine.clone());
+    setup.machine = AnyMachine::new(machine.clone());
     let (server, outside) = piped::start_with(&setup, &folder(&format!("slow-queries-{count}")), 1 << 20, Some(shown)).await;
     machine.heartbeats.get_or_init(|| Arc::clone(&outside.heartbeats));
     until("that the node runs", || server.look(|node| node.core().is_some())).await;

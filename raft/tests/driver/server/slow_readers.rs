@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
+use squall_raft::applier::StateMachine;
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::node::request::{Reply, Request};
 use squall_raft::server::Server;
 use squall_raft::server::codec::Incoming;
 use squall_raft::server::native::Native;
 
-use crate::kit::{
-    Behaviour, HOUR, MS, Machine, Setup, ask, client_env, connect, folder, in_time, no_task_is_left, register, until,
-};
+use crate::kit::{HOUR, MS, Setup, ask, client_env, connect, folder, in_time, no_task_is_left, register, until};
 use crate::server::raw::{Raw, request_bytes};
 
 /// Longer than an answer that fits into a client's own buffer, so it counts towards the shared limit.
@@ -44,12 +44,20 @@ impl Drop for Counted {
     }
 }
 
-impl Behaviour for Counting {
+impl StateMachine for Counting {
+    fn apply(&mut self, command: &[u8]) -> Bytes {
+        self.query(command)
+    }
+
     fn query(&self, query: &[u8]) -> Bytes {
         let bytes = vec![7; usize::from_le_bytes(query.try_into().expect("a length"))];
         let now = self.now.fetch_add(bytes.len(), Ordering::SeqCst) + bytes.len();
         self.most.fetch_max(now, Ordering::SeqCst);
         Bytes::from_owner(Counted { bytes, now: Arc::clone(&self.now) })
+    }
+
+    fn digest(&self) -> u64 {
+        0
     }
 }
 
@@ -64,9 +72,9 @@ fn len(reply: &Reply) -> usize {
     }
 }
 
-async fn start(setup: &Setup, test: &str) -> (Server<Machine, Native>, Counting) {
+async fn start(setup: &Setup, test: &str) -> (Server<AnyMachine, Native>, Counting) {
     let counting = Counting::default();
-    (Setup { machine: Machine::with(counting.clone()), ..setup.clone() }.start(&folder(test)).await, counting)
+    (Setup { machine: AnyMachine::new(counting.clone()), ..setup.clone() }.start(&folder(test)).await, counting)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::Bytes;
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::applier::kv::{Answer, Operation};
 use squall_raft::node::request::{Reply, Request};
 use squall_raft::process::{DiskOp, DiskReply};
@@ -13,10 +14,10 @@ use squall_raft::server::stores::{LogStore, MemDisk, MemLog, MemSnapshots, Snaps
 use squall_raft::types::BootNumber;
 use squall_raft::{ClusterClient, Config, Native, NodeId, Server};
 
-use crate::kit::{GLANCE, Machine, PATIENCE, Setup, addresses, in_time};
+use crate::kit::{GLANCE, PATIENCE, Setup, addresses, in_time};
 use crate::stores::watched::Watched;
 
-pub type Running = Server<Machine, Native>;
+pub type Running = Server<AnyMachine, Native>;
 
 /// The settings and the data of one node.
 #[derive(Clone)]

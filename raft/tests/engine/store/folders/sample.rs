@@ -7,7 +7,7 @@ use squall_raft::store::reader::{Frame, Reader, Step};
 use squall_raft::store::{Identity, Options, Recovered, StoreError, StoreEvent, wal::Wal};
 use squall_raft::types::BootNumber;
 
-use crate::disk::Disk;
+use crate::disk::carry_out;
 use crate::store::model::{Do, Ended, Life, Planted, State};
 
 /// Names and contents, oldest first.
@@ -101,17 +101,17 @@ pub fn small(number: u64) -> usize {
 
 /// The result of a boot on a folder, and the folder afterwards. The member already has a log, so it must not create one.
 pub fn recover(files: &Files) -> (Result<Recovered, StoreError>, Files) {
-    let mut disk = Disk::holding(files.iter().map(|(name, content)| (name, content.clone())));
+    let mut disk = files.iter().cloned().collect();
     let mut out = Vec::new();
     let options = Options { initialize: false, ..options(true) };
     let mut wal = Wal::boot(options, BootNumber(9), &mut out);
     for _ in 0..OPS_MAX {
         let (op, what) = out.pop().expect("an operation is under way until the end");
-        let result = disk.carry_out(&what);
+        let result = carry_out(&mut disk, &what);
         match wal.disk_done(op, result, &mut out) {
             None => {}
-            Some(StoreEvent::Recovered(recovered)) => return (Ok(recovered), disk.contents()),
-            Some(StoreEvent::Failed(error)) => return (Err(error), disk.contents()),
+            Some(StoreEvent::Recovered(recovered)) => return (Ok(recovered), Vec::from_iter(disk)),
+            Some(StoreEvent::Failed(error)) => return (Err(error), Vec::from_iter(disk)),
             Some(StoreEvent::Durable(_) | StoreEvent::Fetched(_)) => panic!("nothing was asked for"),
         }
     }
