@@ -16,8 +16,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("raft/ctl", &["squall-raft", "squall-checkers", "squall-ctl"]),
     // Likewise. Its tests name itself, to turn the services on, and put them under the storm.
     ("raft/services", &["squall-raft", "squall-checkers", "squall-services", "squall-sim"]),
-    // Likewise. It tests the engine from outside.
+    // Likewise. They test the engine from outside and from inside.
     ("raft/tests", &["squall-raft"]),
+    ("raft/unit", &[]),
     ("raft", &[]),
     // The crates of the simulator, from the bottom up.
     ("sim/allocator", &[]),
