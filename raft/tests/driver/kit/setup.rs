@@ -37,7 +37,8 @@ impl Setup {
     /// A member of a new cluster.
     fn new(me: u64, members: Configuration, peers: BTreeMap<NodeId, String>) -> Self {
         let mut raft = Config { initialize: true, ..Config::new(CLUSTER, NodeId(me), members) };
-        // No leader may step down just because the machine's disk is busy.
+        // No leader may step down just because the machine's disk is busy. The disk of an only voter is its whole quorum.
+        raft.elections.check_quorum = raft.membership.voters().len() > 1;
         raft.timing.disk_stall_ns = HOUR;
         Self::of(raft, peers)
     }

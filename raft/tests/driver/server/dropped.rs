@@ -25,9 +25,7 @@ async fn a_start_right_behind_a_drop_works(test: &str) {
     let folder = folder(test);
     let node = folder.join("node");
     let [listen] = addresses::<1>();
-    let mut setup = Setup { listen, ..Setup::single() };
-    // The node must stay leader, however slow the disk is.
-    setup.raft.elections.check_quorum = false;
+    let setup = Setup { listen, ..Setup::single() };
     drop(start(&setup, &node).await);
     let client = connect(&client_env(&folder), 1, &setup.listen);
     for round in 0..10_u8 {

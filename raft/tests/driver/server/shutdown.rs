@@ -164,9 +164,7 @@ async fn a_server_that_stops_takes_no_more_requests() {
 async fn a_folder_is_free_as_soon_as_its_server_is_down() {
     let folder = folder("free");
     let addresses = addresses::<2>();
-    let mut leader = Setup { listen: addresses[0].clone(), ..Setup::with_learner(&addresses[1]) };
-    // The node must stay leader, however slow the disk is.
-    leader.raft.timing.disk_stall_ns = HOUR;
+    let leader = Setup { listen: addresses[0].clone(), ..Setup::with_learner(&addresses[1]) };
     let mut learner = Setup::learner(&addresses);
     learner.limits.drain_ns = HOUR;
     let leader = leader.start(&folder.join("leader")).await;

@@ -22,8 +22,6 @@ use crate::member::{Event, Member, Told};
 
 const MS: u64 = 1_000_000;
 
-/// The files of a member at one moment.
-
 fn voters(nodes: &[u64]) -> Configuration {
     Configuration::of_voters(nodes.iter().copied().map(NodeId)).expect("voters")
 }
