@@ -5,6 +5,7 @@
 /// The names of the first models.
 #[cfg(feature = "format")]
 #[deprecated(note = "`MODELS` has all")]
+#[doc(hidden)]
 pub const NAMES: [&str; 8] = ["register", "cas-register", "kv", "append-list", "set", "counter", "queue", "lock"];
 
 // The compiler warns of deprecated traits, not of other names for them.
@@ -15,4 +16,5 @@ pub use crate::format::ModelVisitor as Judge;
 /// The former name of a mutant.
 #[cfg(feature = "mutants")]
 #[deprecated(note = "renamed to `Mutant`")]
+#[doc(hidden)]
 pub type Bug = crate::mutants::Mutant;

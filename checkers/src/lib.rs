@@ -116,7 +116,9 @@ pub mod model;
 #[cfg(not(feature = "mutants"))]
 mod mutants;
 #[cfg(feature = "mutants")]
+#[doc(hidden)]
 pub mod mutants;
+#[doc(hidden)]
 pub mod printable;
 pub mod raft;
 pub mod recoverability;

@@ -66,7 +66,6 @@ fn escaped(text: &str, stays: impl Fn(char) -> bool) -> Cow<'_, str> {
 }
 
 /// Escapes the unprintable characters in one line of JSON. Its meaning stays the same.
-#[doc(hidden)]
 pub fn printable_json(line: String) -> String {
     if line.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
         return line;
@@ -83,13 +82,11 @@ pub fn printable_json(line: String) -> String {
 }
 
 /// Escapes JSON so that it cannot end its element in HTML.
-#[doc(hidden)]
 pub fn embedded_json(json: &str) -> String {
     json.replace('<', "\\u003c").replace('>', "\\u003e").replace('&', "\\u0026")
 }
 
 /// Printable text of at most this many characters. Longer text loses its middle, because growing lists differ at their end.
-#[doc(hidden)]
 pub fn cut(text: &str, characters_max: usize) -> String {
     let text = printable(text);
     let count = text.chars().count();

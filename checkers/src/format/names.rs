@@ -32,6 +32,7 @@ pub const MODELS: &[&str] = &[
 ];
 
 /// Names of transactional workloads. [`with_model`] refuses them and names a checker for them.
+#[doc(hidden)]
 pub const TRANSACTIONAL: &[&str] = &["txn", "list-append", "rw-register", "wr-register"];
 
 /// Work on a model whose type is chosen by name at run time.
@@ -53,6 +54,7 @@ pub enum UnknownModel {
     /// The model has no initial value.
     #[deprecated(note = "every model has one; see `State`")]
     #[error("found an initial value for the model `{0}`, expected it only for register and cas-register")]
+    #[doc(hidden)]
     Initial(String),
     /// The model's objects cannot begin in this state.
     #[error("found {} as the initial state of the model `{model}`, expected {expected}", printable(.found))]

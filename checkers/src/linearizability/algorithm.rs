@@ -11,6 +11,7 @@ use super::{decrease, depth, search, unique};
 
 /// A way to find an order of the operations on one object. Each is exact.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[doc(hidden)]
 pub enum Algorithm {
     /// Blocks and zones, in polynomial time. It requires that each written value is unique. It may decline even then, if
     /// a compare-and-set failed.

@@ -153,6 +153,7 @@ pub fn check_watched<M: Model>(
 }
 
 /// Judges a history by one algorithm only; `None` if it declines. [`check`] chooses the algorithm itself.
+#[doc(hidden)]
 pub fn check_by<M: Model>(
     algorithm: Algorithm,
     model: &M,

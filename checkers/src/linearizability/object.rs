@@ -178,7 +178,6 @@ impl<'a, M: Model> ObjectOf<'a, M> {
     }
 
     /// Returns the state of the object before any operation.
-    #[inline(never)]
     fn init(&self) -> M::State {
         // Without an operation the key is unknown, and the state does not matter.
         let first = self.ops.first();

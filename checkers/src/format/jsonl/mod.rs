@@ -57,6 +57,7 @@ pub(super) use writer::json;
 pub use writer::write;
 
 /// Returns the name of the model in the meta line of a file, if there is one.
+#[doc(hidden)]
 pub fn model(text: &str) -> Option<String> {
     let (text, _) = objects::without_comments(text);
     meta::Meta::parse(objects::objects(&text).next()?.ok()?.1, 1).ok().flatten()?.model

@@ -14,6 +14,7 @@ use std::collections::BTreeMap;
 
 /// For each value, the last return of an operation that sees it; built by [`super::Kv`]'s `horizon`.
 #[derive(Debug, Default)]
+#[doc(hidden)]
 pub struct Horizon {
     /// Each value with the last return of an operation that sees it, sorted by value.
     seen: Vec<(Bytes, u64)>,
