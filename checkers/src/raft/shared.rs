@@ -200,7 +200,8 @@ mod tests {
             for key in 0..=200 {
                 prop_assert_eq!(shared.get(&key), plain.get(&key));
                 prop_assert_eq!(shared.last_below(key), plain.range(..key).next_back().map(|(_, value)| value));
-                prop_assert!(plain.range(key..).all(|pair| shared.range(key..).any(|found| found == pair)));
+                let found: Vec<_> = shared.range(key..).collect();
+                prop_assert!(plain.range(key..).all(|pair| found.contains(&pair)));
             }
         }
 

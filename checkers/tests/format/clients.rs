@@ -1,6 +1,6 @@
 //! Each operation of a client is judged, with the key and the values that the file means.
 
-use crate::{judge, read};
+use super::{judge, read};
 use squall_checkers::model::kv::Kv;
 use squall_checkers::model::register::Register;
 

@@ -1,6 +1,6 @@
 //! EDN: the forms in which Jepsen writes histories.
 
-use crate::{judge, read};
+use super::{judge, read};
 use squall_checkers::format::{ReadOptions, read_all};
 use squall_checkers::history::Outcome;
 use squall_checkers::model::append_list::AppendList;

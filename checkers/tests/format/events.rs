@@ -1,6 +1,6 @@
 //! Jepsen's operations as JSON, with one event per line or all in an array.
 
-use crate::{is_legal, judge, read};
+use super::{is_legal, judge, read};
 use squall_checkers::format::{Order, ReadOptions, read_all};
 use squall_checkers::model::kv::Kv;
 use squall_checkers::model::register::Register;

@@ -1,6 +1,6 @@
 //! Files that were compressed, coloured, commented or wrapped on their way contain the same history.
 
-use crate::read;
+use super::read;
 use flate2::{Compression, write::GzEncoder};
 use squall_checkers::format::{self, ReadOptions, read_all};
 use squall_checkers::model::register::Register;

@@ -1,26 +1,25 @@
 //! Initial states per model, as a command line gives them, and the messages for invalid ones.
 
-use squall_checkers::format::spelling::Spelling;
-use squall_checkers::format::{MODELS, ModelVisitor, UnknownModel, read, with_model};
-use squall_checkers::linearizability::{Limits, Verdict, check};
+use squall_checkers::format::{MODELS, ReadError, ReadOptions, UnknownModel, read_untyped};
+use squall_checkers::linearizability::{Limits, Verdict};
 
-/// True if these operations are possible one after the other.
-struct IsLegal<'a>(&'a [&'a str]);
-
-impl ModelVisitor for IsLegal<'_> {
-    type Out = bool;
-
-    fn judge<M: Spelling>(self, model: &M) -> bool {
-        let line =
-            |(at, rest): (usize, &&str)| format!("{{\"i\":{at},\"c\":0,\"t0\":{},\"t1\":{},{rest}}}\n", 2 * at, 2 * at + 1);
-        let text: String = self.0.iter().enumerate().map(line).collect();
-        let recorded = read(model, "f", text.as_bytes(), None).unwrap_or_else(|error| panic!("{error}\n{text}"));
-        matches!(check(model, &recorded.history, Limits::default()), Verdict::Ok(_))
+/// Judges operations that come one after the other.
+fn judged(model: &str, initial: Option<&str>, operations: &[&str]) -> Result<bool, UnknownModel> {
+    let line = |(at, rest): (usize, &&str)| format!("{{\"i\":{at},\"c\":0,\"t0\":{},\"t1\":{},{rest}}}\n", 2 * at, 2 * at + 1);
+    let text: String = operations.iter().enumerate().map(line).collect();
+    let (initial, mut is_legal) = (initial.map(|initial| initial.to_owned().into()), false);
+    let read = read_untyped(model, initial, "f", text.clone().into(), &ReadOptions::default(), &mut |runs| {
+        is_legal = matches!(runs[0].check(Limits::default(), &mut |_| {}), Verdict::Ok(_));
+    });
+    match read {
+        Ok(()) => Ok(is_legal),
+        Err(ReadError::Model(unknown)) => Err(unknown),
+        Err(ReadError::Format(error)) => panic!("{error}\n{text}"),
     }
 }
 
 fn is_legal(model: &str, initial: &str, operations: &[&str]) -> Result<bool, UnknownModel> {
-    with_model(model, Some(initial.to_owned().into()), IsLegal(operations))
+    judged(model, Some(initial), operations)
 }
 
 /// For each model: an initial state, an operation that is possible in it, and one that is not.
@@ -77,9 +76,9 @@ fn what_a_model_does_not_take_is_refused_with_what_it_takes() {
 #[test]
 fn transactions_are_refused_by_name_with_where_to_go() {
     for name in ["txn", "list-append", "rw-register"] {
-        let error = with_model(name, None, IsLegal(&[])).unwrap_err().to_string();
+        let error = judged(name, None, &[]).unwrap_err().to_string();
         assert!(error.starts_with(&format!("found model `{name}`")) && error.contains("by Elle"), "{error}");
     }
-    let error = with_model("\u{1b}[2J", None, IsLegal(&[])).unwrap_err().to_string();
+    let error = judged("\u{1b}[2J", None, &[]).unwrap_err().to_string();
     assert!(error.starts_with("found model `\\u{1b}[2J`, expected one of: register, ") && !error.contains("Elle"), "{error}");
 }

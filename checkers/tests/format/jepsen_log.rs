@@ -1,6 +1,6 @@
 //! Jepsen's log in its old and its new form, and the meaning of a failed compare-and-set.
 
-use crate::{is_legal, judge, read};
+use super::{is_legal, judge, read};
 use squall_checkers::format::{FailedCas, Format, ReadOptions, read as read_as, read_all};
 use squall_checkers::history::Outcome;
 use squall_checkers::model::cas_register::{CasRegister, Output};

@@ -1,6 +1,6 @@
 //! JSONL: the meaning of its fields.
 
-use crate::{judge, read};
+use super::{judge, read};
 use bytes::Bytes;
 use squall_checkers::format::{self, jsonl};
 use squall_checkers::history::{Operation, Outcome};

@@ -1,6 +1,6 @@
 //! Files with several runs, each of which started on an empty system.
 
-use crate::{is_legal, read};
+use super::{is_legal, read};
 use squall_checkers::format::{Order, ReadOptions, model_named, read_all};
 use squall_checkers::model::register::Register;
 

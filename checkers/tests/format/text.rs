@@ -1,6 +1,6 @@
 //! Encodings: a file that was converted by Windows tools contains the same history.
 
-use crate::read;
+use super::read;
 use squall_checkers::format::{self, RecordedOf};
 use squall_checkers::model::register::Register;
 

@@ -1,6 +1,6 @@
 //! Times as fractions, negative numbers and dates.
 
-use crate::{is_legal, judge, read};
+use super::{is_legal, judge, read};
 use squall_checkers::format::{Order, ReadOptions, read_all};
 use squall_checkers::model::register::Register;
 

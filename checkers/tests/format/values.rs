@@ -1,6 +1,6 @@
 //! Values of every kind that EDN and JSON have.
 
-use crate::{judge, read};
+use super::{judge, read};
 use squall_checkers::model::cas_register::CasRegister;
 use squall_checkers::model::counter::Counter;
 use squall_checkers::model::queue::Queue;

@@ -3,11 +3,11 @@
 //!
 //! Not here: collections with repeated values (`models`).
 
-use crate::exhaustive::{history, interval_orders};
-use crate::generate::{KEYS, Random, bytes};
-use crate::objects::{Drawn, QueueObject, SetObject, UnorderedQueueObject, draw_unique};
-use crate::twin::{OpOf, Twin};
-use crate::{compare_on, is_nightly, tonight};
+use super::exhaustive::{history, interval_orders};
+use super::generate::{KEYS, Random, bytes};
+use super::objects::{Drawn, QueueObject, SetObject, UnorderedQueueObject, draw_unique};
+use super::twin::{OpOf, Twin};
+use super::{compare_on, is_nightly, tonight};
 use bytes::Bytes;
 use squall_checkers::history::{Operation, Outcome};
 use squall_checkers::linearizability::{Algorithm, Verdict};

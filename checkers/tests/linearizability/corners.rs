@@ -2,8 +2,8 @@
 //!
 //! Random histories hardly ever look like these. Each one was constructed for a mutant that had survived the random ones.
 
-use crate::generate::bytes;
-use crate::{KvTwin, Op, compare, verdict};
+use super::generate::bytes;
+use super::{KvTwin, Op, compare, verdict};
 use squall_checkers::history::{History, Operation, Outcome};
 use squall_checkers::linearizability::{Limits, Verdict, explain};
 use squall_checkers::model::kv::{Input, Kv, Output};

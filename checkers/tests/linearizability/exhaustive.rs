@@ -4,9 +4,9 @@
 //! Of the histories that differ only in the names of keys and values, one is checked: all with up to three operations, and every
 //! 997th with four. `SQUALL_NIGHTLY=1` in the environment checks all with four, and those with up to three under every name.
 
-use crate::KvTwin;
-use crate::generate::{KEYS, bytes};
-use crate::{compare, is_nightly};
+use super::KvTwin;
+use super::generate::{KEYS, bytes};
+use super::{compare, is_nightly};
 use squall_checkers::history::{Operation, Outcome};
 use squall_checkers::model::kv::{Input, Output};
 

@@ -3,12 +3,12 @@
 //!
 //! Not here: the wording of explanations (`limits` has one complete text).
 
-use crate::generate::{Random, bytes, small};
-use crate::objects::{
+use super::generate::{Random, bytes, small};
+use super::objects::{
     AppendListObject, CasRegisterObject, CounterObject, Drawn, KvObject, LockObject, Object, QueueObject, RegisterObject,
     SetObject, draw,
 };
-use crate::twin::{OpOf, Twin};
+use super::twin::{OpOf, Twin};
 use bytes::Bytes;
 use squall_checkers::history::{History, Operation, Outcome};
 use squall_checkers::linearizability::{Explanation, Illegal, Limits, Relation, Verdict, check, explain};

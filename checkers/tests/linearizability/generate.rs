@@ -2,7 +2,7 @@
 //!
 //! In most small histories, one answer is changed afterwards, so that both verdicts are frequent.
 
-use crate::Op;
+use super::Op;
 use bytes::Bytes;
 use squall_checkers::history::{Operation, Outcome};
 use squall_checkers::model::kv::{Input, Output};
@@ -71,8 +71,12 @@ pub const KEYS: [&str; 2] = ["x", "y"];
 const VALUES: [&str; 4] = ["a", "b", "a", ""];
 const SEEN: [Option<&str>; 7] = [None, Some(""), Some("a"), Some("b"), Some("aa"), Some("ab"), Some("ba")];
 
+/// Single letters are static, because millions of small histories clone them.
 pub fn bytes(text: &str) -> Bytes {
-    Bytes::copy_from_slice(text.as_bytes())
+    match text.as_bytes() {
+        [letter @ b'a'..=b'z'] => Bytes::from_static(&b"abcdefghijklmnopqrstuvwxyz"[usize::from(letter - b'a')..][..1]),
+        other => Bytes::copy_from_slice(other),
+    }
 }
 
 /// The values of the histories in which all written values differ.

@@ -2,13 +2,13 @@
 //!
 //! Not here: the notation of initial states in files (`tests/format`).
 
-use crate::ALGORITHMS;
-use crate::generate::Random;
-use crate::objects::{
+use super::ALGORITHMS;
+use super::generate::Random;
+use super::objects::{
     AppendListObject, CounterObject, Drawn, KvObject, LockObject, OwnedLockObject, QueueObject, RegisterObject, SetObject,
     UnorderedQueueObject, draw, draw_unique,
 };
-use crate::twin::OpOf;
+use super::twin::OpOf;
 use bytes::Bytes;
 use squall_checkers::history::{History, Operation, Outcome};
 use squall_checkers::linearizability::{Limits, Verdict, check, check_by, explain, verify_witness};
@@ -31,7 +31,7 @@ where
         let mut begun = WithInitial::new(model.clone(), model.init());
         let mut before: Vec<OpOf<O>> = Vec::new();
         for id in 0..random.below(4) {
-            let input = O::input(&mut random, Bytes::from_static(crate::generate::KEYS[0].as_bytes()));
+            let input = O::input(&mut random, Bytes::from_static(super::generate::KEYS[0].as_bytes()));
             let output = O::any_answer(&mut random, &input);
             let key = model.partition_key(&input).into_owned();
             if let Some(state) = model.step(&begun.init_of(&key), &input, Some(&output)) {

@@ -3,8 +3,8 @@
 //!
 //! The limit is on configurations because tests have no clock. It would reveal a blow-up.
 
-use crate::generate::{Random, Store, bytes};
-use crate::{Op, verdict};
+use super::generate::{Random, Store, bytes};
+use super::{Op, verdict};
 use bytes::Bytes;
 use squall_checkers::history::{History, Operation, Outcome};
 use squall_checkers::linearizability::{Algorithm, Limits, Verdict, check, check_by};

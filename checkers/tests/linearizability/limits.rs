@@ -1,7 +1,7 @@
 //! The checker's answers when it reaches a limit, and at the edges of its input range.
 
-use crate::generate::bytes;
-use crate::{Op, verdict};
+use super::generate::bytes;
+use super::{Op, verdict};
 use squall_checkers::history::{History, Operation, Outcome};
 use squall_checkers::linearizability::{
     Algorithm, Limit, Limits, PENDING_MAX, Progress, Time, Verdict, check, check_by, check_watched, explain,

@@ -2,13 +2,13 @@
 //!
 //! Not here: the key-value store, which the rest of this folder covers.
 
-use crate::generate::{Random, bytes};
-use crate::objects::{
+use super::generate::{Random, bytes};
+use super::objects::{
     AppendListObject, CasRegisterObject, CounterObject, Drawn, LockObject, Object, OwnedLockObject, QueueObject, RegisterObject,
     SetObject, UnorderedQueueObject, draw,
 };
-use crate::twin::{OpOf, Twin};
-use crate::{compare_on, tonight};
+use super::twin::{OpOf, Twin};
+use super::{compare_on, tonight};
 use bytes::Bytes;
 use squall_checkers::history::{History, Operation, Outcome};
 use squall_checkers::linearizability::{Limits, Verdict, check};

@@ -3,8 +3,8 @@
 //! The tests are the comparisons with the twin, on fewer histories. Without a mutant they all pass.
 //! Not here: wrong models and histories (`planted`).
 
-use crate::objects::{AppendListObject, CasRegisterObject, CounterObject, Drawn, QueueObject, UnorderedQueueObject};
-use crate::{collections, corners, exhaustive, large, models, random, streamed, wide, witnessed};
+use super::objects::{AppendListObject, CasRegisterObject, CounterObject, Drawn, QueueObject, UnorderedQueueObject};
+use super::{collections, corners, exhaustive, large, models, random, streamed, wide, witnessed};
 use squall_checkers::mutants::Mutant;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 

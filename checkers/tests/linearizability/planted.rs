@@ -2,16 +2,28 @@
 //!
 //! Each one is the real checker behind a model or a history with one error.
 
-use crate::KvTwin;
-use crate::generate::{Random, small};
-use crate::{Op, verdict};
+use super::KvTwin;
+use super::generate::{Random, small};
+use super::{Op, verdict};
 use squall_checkers::history::{History, Outcome};
 use squall_checkers::linearizability::{Limits, Verdict, check};
 use squall_checkers::model::kv::{Horizon, Input, Kv, Output, Value};
 use squall_checkers::model::{Call, Model, Use};
 use std::borrow::Cow;
+use std::sync::LazyLock;
 
 const HISTORIES: u64 = 20_000;
+
+/// Random histories, each with the twin's verdict. All checkers get the same ones.
+static JUDGED: LazyLock<Vec<(Vec<Op>, bool)>> = LazyLock::new(|| {
+    let (mut random, mut twin) = (Random(3), KvTwin::default());
+    let judged = |_| {
+        let operations = small(&mut random);
+        let is_linearizable = twin.is_linearizable(&operations);
+        (operations, is_linearizable)
+    };
+    (0..HISTORIES).map(judged).collect()
+});
 
 /// The mistake of a checker.
 #[derive(Clone, Copy, PartialEq)]
@@ -103,12 +115,9 @@ fn wrong_history(change: impl Fn(&mut Op)) -> impl Fn(&[Op]) -> bool {
 
 /// The number of random histories on which a checker contradicts the twin: wrongly accepted, and wrongly refused.
 fn contradictions(finds_order: impl Fn(&[Op]) -> bool) -> [u64; 2] {
-    let mut random = Random(3);
-    let mut twin = KvTwin::default();
     let mut contradictions = [0, 0];
-    for _ in 0..HISTORIES {
-        let operations = small(&mut random);
-        match (finds_order(&operations), twin.is_linearizable(&operations)) {
+    for (operations, is_linearizable) in &*JUDGED {
+        match (finds_order(operations), is_linearizable) {
             (true, false) => contradictions[0] += 1,
             (false, true) => contradictions[1] += 1,
             _ => {}

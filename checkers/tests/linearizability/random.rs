@@ -2,9 +2,9 @@
 //!
 //! They are split into two tests that run in parallel.
 
-use crate::KvTwin;
-use crate::generate::{Random, Store, small};
-use crate::{Op, compare, tonight};
+use super::KvTwin;
+use super::generate::{Random, Store, small};
+use super::{Op, compare, tonight};
 use bytes::Bytes;
 use squall_checkers::history::Outcome;
 use squall_checkers::linearizability::{Algorithm, Illegal, Verdict};

@@ -1,8 +1,8 @@
 //! The checker judges a history while it arrives. After each event, its verdict must equal that of the twin on the events so
 //! far.
 
-use crate::generate::{Random, bytes as text, small};
-use crate::{KvTwin, Op, tonight};
+use super::generate::{Random, bytes as text, small};
+use super::{KvTwin, Op, tonight};
 use squall_checkers::history::Outcome;
 use squall_checkers::linearizability::{Limits, SoFar, Stream, Verdict};
 use squall_checkers::model::kv::{Input, Kv, Output};
@@ -71,7 +71,7 @@ pub fn compare_streams(histories: u64) {
         }
         assert_eq!((stream.in_flight(), stream.waiting()), (0, 0), "at a quiet point nothing waits");
         // Later events must not make the history legal again, or move the blame to another operation.
-        match (stream.verdict(), crate::verdict(&operations)) {
+        match (stream.verdict(), super::verdict(&operations)) {
             (SoFar::Ok, Verdict::Ok(_)) => {}
             (SoFar::Illegal { key, operation }, Verdict::Illegal(evidence)) => {
                 assert_eq!((key, operation), (evidence.key, evidence.operation));

@@ -4,7 +4,7 @@
 //! handles all keys at once, without events and without pruning.
 //! Not here: the behaviour of the objects (`objects`).
 
-use crate::objects::Object;
+use super::objects::Object;
 use squall_checkers::history::{Operation, Outcome};
 
 /// An operation on an object.
@@ -36,6 +36,9 @@ impl<O: Object> Twin<O> {
         self.after[..subsets].iter_mut().for_each(Vec::clear);
         self.after[0].push(Default::default());
         for subset in 0..subsets {
+            if self.after[subset].is_empty() {
+                continue;
+            }
             let mut states = std::mem::take(&mut self.after[subset]);
             states.sort_unstable();
             states.dedup();

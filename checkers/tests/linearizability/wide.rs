@@ -3,8 +3,8 @@
 //! The additional operations are compare-and-sets with an unknown outcome that expect a value that was never written. So they
 //! do not change the verdict. They are invoked first, so that the real operations get the slots behind them.
 
-use crate::generate::{KEYS, Random, bytes, small};
-use crate::{KvTwin, Op};
+use super::generate::{KEYS, Random, bytes, small};
+use super::{KvTwin, Op};
 use squall_checkers::history::{History, Outcome};
 use squall_checkers::linearizability::{Algorithm, Limits, Verdict, check_by};
 use squall_checkers::model::kv::{Input, Kv};

@@ -1,8 +1,8 @@
 //! An order that the system reports is accepted only if it explains the history.
 
-use crate::generate::{Random, small};
-use crate::random::assert_explains;
-use crate::verdict;
+use super::generate::{Random, small};
+use super::random::assert_explains;
+use super::verdict;
 use squall_checkers::history::{History, Outcome};
 use squall_checkers::linearizability::{Verdict, verify_witness};
 use squall_checkers::model::kv::Kv;

@@ -3,7 +3,7 @@
 use squall_checkers::raft::{Observation, RaftChecker};
 use squall_checkers::violation::Property::AcknowledgedDurable;
 
-use crate::story::Story;
+use super::story::Story;
 
 #[test]
 fn an_acknowledgement_leaves_before_the_sync() {

@@ -1,6 +1,7 @@
 //! No stream makes the checker panic, and the same stream gets the same verdict twice.
 
 use proptest::prelude::*;
+use proptest::test_runner::RngAlgorithm;
 use squall_checkers::raft::{Claim, Observation, RaftChecker, Refusal, Role};
 
 /// Mostly small numbers, so that events refer to each other, and the extremes.
@@ -82,13 +83,14 @@ fn claim() -> impl Strategy<Value = Claim> {
 
 /// Appends that fit the log, so that the stream also makes progress.
 fn fitting(last: &mut [u64; 3], node: u64, term: u64) -> Observation {
-    let last = &mut last[crate::story::position(node % 3)];
+    let last = &mut last[super::story::position(node % 3)];
     *last += 1;
     Observation::Append { node: node % 3, index: *last, term, hash: *last * 1_000 + term }
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 512, ..ProptestConfig::default() })]
+    // Each alternative that is drawn seeds a generator of its own. With ChaCha that takes most of the time.
+    #![proptest_config(ProptestConfig { cases: 512, rng_algorithm: RngAlgorithm::XorShift, ..ProptestConfig::default() })]
 
     #[test]
     fn nothing_panics_and_the_last_evidence_is_the_event(

@@ -3,7 +3,7 @@
 use squall_checkers::raft::Observation;
 use squall_checkers::violation::Property;
 
-use crate::story::Story;
+use super::story::Story;
 
 #[test]
 fn a_clone_and_its_original_go_different_ways() {

@@ -3,7 +3,7 @@
 use squall_checkers::raft::Observation;
 use squall_checkers::violation::Property::ElectionSafety;
 
-use crate::story::{Story, leader};
+use super::story::{Story, leader};
 
 #[test]
 fn two_leaders_in_one_term() {

@@ -3,7 +3,7 @@
 use squall_checkers::raft::Observation;
 use squall_checkers::violation::Property::ExactlyOnce;
 
-use crate::story::Story;
+use super::story::Story;
 
 fn effect(node: u64, index: u64, sequence: u64) -> Observation {
     Observation::SessionApply { node, index, session: 40, sequence }

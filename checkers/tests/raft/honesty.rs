@@ -5,7 +5,7 @@ use squall_checkers::violation::Property::{
     AcknowledgedDurable, ElectionSafety, LeaderCompleteness, Linearizability, Liveness, Monotone, StateMachineSafety,
 };
 
-use crate::story::Story;
+use super::story::Story;
 
 fn candidate(node: u64, term: u64) -> Observation {
     Observation::Role { node, term, role: Role::Candidate }

@@ -3,7 +3,7 @@
 use squall_checkers::raft::{Observation, Role};
 use squall_checkers::violation::Property::LeaderAppendOnly;
 
-use crate::story::Story;
+use super::story::Story;
 
 #[test]
 fn a_leader_cuts_its_log() {

@@ -3,7 +3,7 @@
 use squall_checkers::raft::Observation;
 use squall_checkers::violation::Property::LeaderCompleteness;
 
-use crate::story::{Story, leader};
+use super::story::{Story, leader};
 
 /// Node 1 of 5 has committed two entries in term 1, and nodes 2 and 3 hold them too.
 fn committed_by_three_of_five() -> (Story, u64) {

@@ -3,7 +3,7 @@
 use squall_checkers::raft::Observation;
 use squall_checkers::violation::Property::LogMatching;
 
-use crate::story::Story;
+use super::story::Story;
 
 #[test]
 fn two_nodes_have_different_entries_of_one_index_and_term() {

@@ -4,7 +4,7 @@
 use squall_checkers::raft::{Observation, Role};
 use squall_checkers::violation::Property::Monotone;
 
-use crate::story::Story;
+use super::story::Story;
 
 #[test]
 fn a_term_falls() {

@@ -3,7 +3,7 @@
 use squall_checkers::raft::{Observation, RaftChecker};
 use squall_checkers::violation::Property::AcknowledgedDurable;
 
-use crate::story::Story;
+use super::story::Story;
 
 /// Node 2 has two durable and acknowledged entries, and has appended two more.
 fn two_of_four_promised() -> (Story, u64, u64) {

@@ -3,7 +3,7 @@
 use squall_checkers::raft::Observation;
 use squall_checkers::violation::Property::StateMachineSafety;
 
-use crate::story::Story;
+use super::story::Story;
 
 #[test]
 fn two_nodes_commit_different_entries() {

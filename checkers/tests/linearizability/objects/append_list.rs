@@ -1,7 +1,7 @@
 //! A list as a string with one byte per element.
 
 use super::{Drawn, Object, place};
-use crate::generate::{Random, bytes};
+use crate::linearizability::generate::{Random, bytes};
 use bytes::Bytes;
 use squall_checkers::model::append_list::{Action, AppendList, Input, Output};
 

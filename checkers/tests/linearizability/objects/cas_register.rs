@@ -1,7 +1,7 @@
 //! The state of a register is its last value. A compare-and-set is a read and possibly a write.
 
 use super::{Drawn, Object, place};
-use crate::generate::{Random, bytes};
+use crate::linearizability::generate::{Random, bytes};
 use bytes::Bytes;
 use squall_checkers::model::cas_register::{Action, CasRegister, Input, Output};
 

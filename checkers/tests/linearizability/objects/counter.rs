@@ -1,7 +1,7 @@
 //! The state of a counter is its sum.
 
 use super::{Drawn, Object, place};
-use crate::generate::Random;
+use crate::linearizability::generate::Random;
 use bytes::Bytes;
 use squall_checkers::model::counter::{Action, Counter, Input, Output};
 

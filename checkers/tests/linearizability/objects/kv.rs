@@ -1,7 +1,7 @@
 //! A key-value pair as a number: the bytes of the value behind a leading 1, so that absent and empty differ.
 
 use super::{Drawn, Object, place};
-use crate::generate::{Random, bytes};
+use crate::linearizability::generate::{Random, bytes};
 use bytes::Bytes;
 use squall_checkers::model::kv::{Input, Kv, Output};
 

@@ -1,7 +1,7 @@
 //! A lock whose tokens are numbers. If an answer does not contain the token, every possible one is tried.
 
 use super::{Drawn, Object, place};
-use crate::generate::Random;
+use crate::linearizability::generate::Random;
 use bytes::Bytes;
 use squall_checkers::model::lock::{Action, Input, Lock, Output};
 

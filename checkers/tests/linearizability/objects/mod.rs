@@ -24,8 +24,8 @@ pub use register::RegisterObject;
 pub use set::SetObject;
 pub use unordered_queue::UnorderedQueueObject;
 
-use crate::generate::{KEYS, Random, bytes};
-use crate::twin::OpOf;
+use crate::linearizability::generate::{KEYS, Random, bytes};
+use crate::linearizability::twin::OpOf;
 use bytes::Bytes;
 use squall_checkers::history::{Operation, Outcome};
 use squall_checkers::model::Model;
@@ -79,7 +79,7 @@ pub fn place(key: &Bytes) -> usize {
 /// A history of 2 to `max` operations on both keys. First an order is drawn, then the answers that clients would have seen. In
 /// two of three histories, some answers are then changed. Up to seven operations may all overlap; with more, at most four do.
 pub fn draw<O: Drawn>(random: &mut Random, max: u64) -> Vec<OpOf<O>> {
-    draw_by::<O>(random, max, |random, _, key| O::input(random, key))
+    draw_by::<O>(random, max, &|random, _, key| O::input(random, key))
 }
 
 /// The value of each operation, for histories without repeated values.
@@ -89,17 +89,20 @@ pub const LETTERS: [&str; 10] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j
 pub fn draw_unique<O: Drawn>(random: &mut Random, max: u64) -> Vec<OpOf<O>> {
     let style = random.0 >> 7;
     let letter = |id: u64| LETTERS[usize::try_from(id).expect("there are few operations")];
-    draw_by::<O>(random, max, |random, id, key| O::input_with(random, key, letter(id), style))
+    draw_by::<O>(random, max, &|random, id, key| O::input_with(random, key, letter(id), style))
 }
 
-fn draw_by<O: Drawn>(random: &mut Random, max: u64, input: impl Fn(&mut Random, u64, Bytes) -> O::Input) -> Vec<OpOf<O>> {
+fn draw_by<O: Drawn>(random: &mut Random, max: u64, input: &dyn Fn(&mut Random, u64, Bytes) -> O::Input) -> Vec<OpOf<O>> {
     let count = 2 + random.below(max - 1);
     let clients = if count <= 7 { 7 } else { 4 };
     let span = random.pick(&[3, 2 * count, 4 * count]);
     let mut free_at = [0; 7];
-    let one = |id| draw_one::<O>(random, id, span, &mut free_at[index(id % clients)], &input);
-    let mut drawn: Vec<_> = (0..count).map(one).collect();
-    drawn.sort_by_key(|(point, operation)| (*point, operation.id));
+    // Each operation is inserted at its place, because a sort would be compiled again for each object.
+    let mut drawn: Vec<(u64, OpOf<O>)> = Vec::new();
+    for id in 0..count {
+        let one = draw_one::<O>(random, id, span, &mut free_at[index(id % clients)], input);
+        drawn.insert(drawn.partition_point(|(point, _)| *point <= one.0), one);
+    }
     let mut states: [O::State; 2] = Default::default();
     for (point, operation) in &mut drawn {
         if operation.outcome == Outcome::Fail || *point == u64::MAX {
@@ -136,7 +139,7 @@ fn draw_one<O: Drawn>(
     id: u64,
     span: u64,
     free_at: &mut u64,
-    input: impl Fn(&mut Random, u64, Bytes) -> O::Input,
+    input: &dyn Fn(&mut Random, u64, Bytes) -> O::Input,
 ) -> (u64, OpOf<O>) {
     let invoked_at = *free_at + random.below(span);
     let duration = random.below(span);

@@ -2,7 +2,7 @@
 
 use super::lock::TOLD;
 use super::{Drawn, Object, place};
-use crate::generate::{Random, bytes};
+use crate::linearizability::generate::{Random, bytes};
 use bytes::Bytes;
 use squall_checkers::model::owned_lock::{Action, Input, Output, OwnedLock};
 

@@ -1,7 +1,7 @@
 //! A queue as a number with one hexadecimal digit per value, the oldest value last.
 
 use super::{Drawn, Object, place};
-use crate::generate::{Random, bytes};
+use crate::linearizability::generate::{Random, bytes};
 use bytes::Bytes;
 use squall_checkers::model::queue::{Action, Input, Output, Queue};
 

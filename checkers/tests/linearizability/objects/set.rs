@@ -1,7 +1,7 @@
 //! A set as five flags, one per element.
 
 use super::{Drawn, LETTERS, Object, place};
-use crate::generate::{Random, bytes};
+use crate::linearizability::generate::{Random, bytes};
 use bytes::Bytes;
 use squall_checkers::model::set::{Action, Input, Output, Set};
 

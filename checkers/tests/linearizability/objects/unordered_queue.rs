@@ -1,22 +1,21 @@
 //! An unordered queue as a number whose hexadecimal digits count the values of each letter.
 
 use super::{Drawn, Object, QueueObject, place};
-use crate::generate::Random;
+use crate::linearizability::generate::Random;
 use bytes::Bytes;
 use squall_checkers::model::unordered_queue::{Action, Input, Output, UnorderedQueue};
 
 pub struct UnorderedQueueObject;
 
 /// One value of a letter.
-fn one(value: &Bytes) -> u64 {
+fn one(value: &[u8]) -> u64 {
     assert!(matches!(value[..], [b'a'..=b'o']), "the twin is for fifteen letters");
     1 << (4 * (value[0] - b'a'))
 }
 
 /// The letters in the queue, each once.
 fn letters(state: u64) -> impl Iterator<Item = Bytes> {
-    let letters = (b'a'..=b'o').map(|letter| Bytes::from(vec![letter]));
-    letters.filter(move |letter| state & (15 * one(letter)) != 0)
+    (b'a'..=b'o').filter(move |letter| state & (15 * one(&[*letter])) != 0).map(|letter| Bytes::from(vec![letter]))
 }
 
 impl Object for UnorderedQueueObject {

@@ -2,8 +2,6 @@
 //!
 //! Read next: [`refused`], which has every kind of bad input with its message.
 
-#![cfg(feature = "format")]
-
 mod annotations;
 mod arbitrary;
 mod clients;
