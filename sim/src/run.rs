@@ -26,5 +26,5 @@ pub mod tape {
     #[doc(hidden)]
     pub use squall_core::run::tape::*;
     #[doc(inline)]
-    pub use squall_core::run::tape::{Decision, Line};
+    pub use squall_core::run::tape::{Decision, Line, MessageName};
 }

@@ -48,6 +48,7 @@ impl Default for Support {
 }
 
 /// Turns scenarios into plans, and plans into verdicts.
+#[doc(hidden)]
 pub trait AnySystem: Sync {
     /// Takes the fields that only this system knows out of a scenario's text. Lines and columns stay as they are.
     fn split(&self, source: &Source, _is_bundled: bool) -> Result<(String, ScenarioExtras), ScenarioError> {

@@ -110,6 +110,7 @@ pub struct Setup<S: System> {
 
 /// A system under test. Every [`Subject`](crate::run::subject::Subject) is one.
 #[expect(unused_variables, reason = "the names of a hook's arguments describe them")]
+#[doc(hidden)]
 pub trait System: Clone + Send + 'static {
     /// One node.
     type Process: Described;
