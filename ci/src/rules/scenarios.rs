@@ -1,6 +1,6 @@
 //! Scenarios are data: every file in the folder is embedded and tested, and no code lists them.
 //!
-//! Read next: `sim/build.rs`, which embeds them, and `sim/tests/scenarios.rs`, which runs them.
+//! Read next: `sim/build.rs`, which embeds them, and `sim/tests/scenarios`, which runs them.
 
 use std::collections::BTreeSet;
 
