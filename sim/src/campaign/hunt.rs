@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use squall_checkers::violation::Property;
-use squall_core::systems::squall::key_value;
+use squall_core::systems::key_value;
 use squall_raft::mutants::Mutant;
 
 use super::single::How;

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 #[doc(hidden)]
 pub use squall_core::runner::cpu::{cpu_ns, process_cpu_ns};
-use squall_core::systems::squall::key_value;
+use squall_core::systems::key_value;
 
 use super::panics;
 use super::single::{How, Judged, Ran};

@@ -1,6 +1,6 @@
 //! The system that this process tests. `squall` tests the key-value store, and a user's test target tests the user's system.
 
-use squall_core::systems::squall::key_value;
+use squall_core::systems::key_value;
 use std::path::Path;
 use std::sync::OnceLock;
 

@@ -1,6 +1,6 @@
 //! Runs a record again and compares the result with the record.
 
-use squall_core::systems::squall::key_value;
+use squall_core::systems::key_value;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 

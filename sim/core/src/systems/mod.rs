@@ -11,3 +11,5 @@ mod guard;
 pub mod protocol;
 pub(crate) mod raft;
 pub mod squall;
+
+pub use self::squall::key_value;
