@@ -58,7 +58,7 @@ impl<P: Process> World<P> {
     fn drop_packet(&mut self, packet: &Packet<P::Message>, why: DropReason, observer: &mut impl Observer<P>) {
         let (from, to) = (self.nodes[packet.from as usize].id, self.nodes[packet.to as usize].id);
         let event = WorldEvent::Dropped { from, to, message: &packet.message, sent: packet.sent(), why };
-        self.trace.emit(self.now_ns, observer, event);
+        self.trace.emit_slowly(self.now_ns, observer, event);
     }
 
     #[inline(always)]
@@ -93,7 +93,7 @@ impl<P: Process> World<P> {
     fn drop_request(&mut self, call: &Call<P::Request>, why: DropReason, observer: &mut impl Observer<P>) {
         let to = self.nodes[call.node].id;
         let event = WorldEvent::RequestDropped { client: call.client, handle: call.handle, to, sent: call.sent, why };
-        self.trace.emit(self.now_ns, observer, event);
+        self.trace.emit_slowly(self.now_ns, observer, event);
     }
 
     fn take_request(&mut self, call: Call<P::Request>, observer: &mut impl Observer<P>) {
@@ -130,7 +130,7 @@ impl<P: Process> World<P> {
         let Call { client, handle, node: at, sent, copy, body: reply } = self.replies.take(slot)?;
         let from = self.nodes[at].id;
         if self.client_links[client.0 as usize * self.nodes.len() + at].to_client.is_cut() {
-            self.trace.emit(self.now_ns, observer, WorldEvent::ReplyDropped { client, handle, from, sent });
+            self.trace.emit_slowly(self.now_ns, observer, WorldEvent::ReplyDropped { client, handle, from, sent });
             return Some(Step::Internal);
         }
         self.counters.replies += 1;
@@ -155,7 +155,7 @@ impl<P: Process> World<P> {
         self.counters.disk_ops += 1;
         self.counters.syncs += u64::from(issued.what.is_sync() && result.is_ok());
         if let Some(touch) = touch {
-            self.trace.emit(self.now_ns, observer, WorldEvent::DiskTouched { node: node.id, op: issued.op, touch });
+            self.trace.emit_slowly(self.now_ns, observer, WorldEvent::DiskTouched { node: node.id, op: issued.op, touch });
         }
         let disk = node.device.disk();
         let event = WorldEvent::DiskDone { node: node.id, op: issued.op, what: &issued.what, result: &result, disk };
@@ -209,7 +209,7 @@ impl<P: Process> World<P> {
         let node = &mut self.nodes[at];
         node.held.push_back(arrival);
         let event = WorldEvent::Held { node: node.id, waiting: node.held.len() as u64 };
-        self.trace.emit(self.now_ns, observer, event);
+        self.trace.emit_slowly(self.now_ns, observer, event);
     }
 
     /// Queues the event that hands over the first held input, if there is one and the node is not paused.

@@ -29,7 +29,7 @@ impl<P: Process> World<P> {
             return false;
         };
         let boot = self.next_boot(at);
-        self.trace.emit(self.now_ns, observer, WorldEvent::Booted { node, boot });
+        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::Booted { node, boot });
         let config = self.nodes[at].config.clone();
         self.nodes[at].process = Some(P::boot(config, boot, &mut self.effects));
         self.carry_out(at, observer);
@@ -52,7 +52,7 @@ impl<P: Process> World<P> {
     pub fn reconfigure(&mut self, node: NodeId, config: P::Config, observer: &mut impl Observer<P>) -> bool {
         let Some(at) = self.position(node) else { return false };
         self.nodes[at].config = config;
-        self.trace.emit(self.now_ns, observer, WorldEvent::Reconfigured { node });
+        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::Reconfigured { node });
         true
     }
 
@@ -62,7 +62,7 @@ impl<P: Process> World<P> {
         let target = &mut self.nodes[at];
         let crash = target.device.crash();
         target.end_boot();
-        self.trace.emit(self.now_ns, observer, WorldEvent::Killed { node, crash, disk: target.device.disk() });
+        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::Killed { node, crash, disk: target.device.disk() });
         true
     }
 
@@ -79,7 +79,7 @@ impl<P: Process> World<P> {
         target.end_boot();
         self.counters.lost_bytes += loss.lost_bytes;
         let event = WorldEvent::PowerLost { node, crash, loss: &loss, disk: target.device.disk() };
-        self.trace.emit(self.now_ns, observer, event);
+        self.trace.emit_slowly(self.now_ns, observer, event);
         true
     }
 
@@ -89,7 +89,7 @@ impl<P: Process> World<P> {
         let crash = node.device.crash();
         node.end_boot();
         let event = WorldEvent::Halted { node: node.id, reason, crash, disk: node.device.disk() };
-        self.trace.emit(self.now_ns, observer, event);
+        self.trace.emit_slowly(self.now_ns, observer, event);
     }
 
     /// Pauses a process. Its clock and its disk go on, and its inputs wait.
@@ -98,7 +98,7 @@ impl<P: Process> World<P> {
             return false;
         };
         self.nodes[at].paused = true;
-        self.trace.emit(self.now_ns, observer, WorldEvent::Paused { node });
+        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::Paused { node });
         true
     }
 
@@ -109,7 +109,7 @@ impl<P: Process> World<P> {
         };
         self.nodes[at].paused = false;
         let waiting = self.nodes[at].held.len() as u64;
-        self.trace.emit(self.now_ns, observer, WorldEvent::Resumed { node, waiting });
+        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::Resumed { node, waiting });
         self.schedule_held(at);
         self.arm(at);
         true
@@ -121,7 +121,7 @@ impl<P: Process> World<P> {
         let link = &mut self.links[at];
         let changed = link.set_cut(cut);
         if changed {
-            self.trace.emit(self.now_ns, observer, WorldEvent::CutChanged { from, to, cuts: link.cuts() });
+            self.trace.emit_slowly(self.now_ns, observer, WorldEvent::CutChanged { from, to, cuts: link.cuts() });
         }
         changed
     }
@@ -144,7 +144,7 @@ impl<P: Process> World<P> {
         let is_lost =
             |packet: &&Packet<P::Message>| ways.contains(&way(packet)) && !self.links[way(packet)].went_down_with(packet.sent());
         let in_flight = self.packets.values().filter(is_lost).count() as u64;
-        let number = self.trace.emit(self.now_ns, observer, WorldEvent::ConnectionReset { one, other, in_flight });
+        let number = self.trace.emit_slowly(self.now_ns, observer, WorldEvent::ConnectionReset { one, other, in_flight });
         for way in ways {
             self.links[way].reset(number);
         }
@@ -181,7 +181,7 @@ impl<P: Process> World<P> {
         let changed = links.to_node.set_cut(cut) && links.to_client.set_cut(cut);
         if changed {
             let event = WorldEvent::ClientCutChanged { client, node, cuts: links.to_node.cuts() };
-            self.trace.emit(self.now_ns, observer, event);
+            self.trace.emit_slowly(self.now_ns, observer, event);
         }
         changed
     }
@@ -190,7 +190,7 @@ impl<P: Process> World<P> {
     pub fn set_link_weather(&mut self, from: NodeId, to: NodeId, weather: LinkWeather, observer: &mut impl Observer<P>) -> bool {
         let Some(at) = self.link_position(from, to) else { return false };
         self.links[at].set_weather(weather);
-        self.trace.emit(self.now_ns, observer, WorldEvent::LinkWeatherSet { from, to, weather });
+        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::LinkWeatherSet { from, to, weather });
         true
     }
 
@@ -204,7 +204,7 @@ impl<P: Process> World<P> {
             links.to_node.set_weather(weather);
             links.to_client.set_weather(weather);
         }
-        self.trace.emit(self.now_ns, observer, WorldEvent::ClientWeatherSet { client, weather });
+        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::ClientWeatherSet { client, weather });
         true
     }
 
@@ -212,7 +212,7 @@ impl<P: Process> World<P> {
     pub fn set_disk_weather(&mut self, node: NodeId, weather: DiskWeather, observer: &mut impl Observer<P>) -> bool {
         let Some(at) = self.position(node) else { return false };
         let anew = self.nodes[at].device.set_weather(weather);
-        self.trace.emit(self.now_ns, observer, WorldEvent::DiskWeatherSet { node, weather });
+        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::DiskWeatherSet { node, weather });
         if anew {
             self.schedule_disk(at);
         }
@@ -240,7 +240,7 @@ impl<P: Process> World<P> {
             target.device.inflict(id, fault)
         };
         let event = WorldEvent::DiskFaulted { node, id, fault, dealt, disk: target.device.disk() };
-        self.trace.emit(self.now_ns, observer, event);
+        self.trace.emit_slowly(self.now_ns, observer, event);
         Some(dealt)
     }
 
@@ -256,7 +256,7 @@ impl<P: Process> World<P> {
         let Some(at) = self.position(node) else { return false };
         let ended = self.nodes[at].device.relieve(id);
         if ended {
-            self.trace.emit(self.now_ns, observer, WorldEvent::DiskRelieved { node, id });
+            self.trace.emit_slowly(self.now_ns, observer, WorldEvent::DiskRelieved { node, id });
         }
         ended
     }
@@ -284,7 +284,7 @@ impl<P: Process> World<P> {
         }
         let Some(at) = self.position(node) else { return false };
         self.nodes[at].clock.set_rate(self.now_ns, rate_ppm);
-        self.trace.emit(self.now_ns, observer, WorldEvent::ClockRateSet { node, rate_ppm });
+        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::ClockRateSet { node, rate_ppm });
         self.rearm(at);
         true
     }
@@ -293,7 +293,7 @@ impl<P: Process> World<P> {
     pub fn shift_clock(&mut self, node: NodeId, by_ns: u64, observer: &mut impl Observer<P>) -> bool {
         let Some(at) = self.running(node) else { return false };
         self.nodes[at].clock.shift(self.now_ns, by_ns);
-        self.trace.emit(self.now_ns, observer, WorldEvent::ClockShifted { node, by_ns });
+        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::ClockShifted { node, by_ns });
         self.rearm(at);
         true
     }
@@ -302,7 +302,7 @@ impl<P: Process> World<P> {
     pub fn set_clock_offset(&mut self, node: NodeId, offset_ns: u64, observer: &mut impl Observer<P>) -> bool {
         let Some(at) = self.position(node) else { return false };
         self.nodes[at].clock_offset_ns = offset_ns;
-        self.trace.emit(self.now_ns, observer, WorldEvent::ClockOffsetSet { node, offset_ns });
+        self.trace.emit_slowly(self.now_ns, observer, WorldEvent::ClockOffsetSet { node, offset_ns });
         true
     }
 

@@ -94,7 +94,7 @@ impl<P: Process> World<P> {
         let event = WorldEvent::Sent { from, to, message, fate: Fate::default(), due_ns: self.now_ns };
         let sent = self.trace.emit(self.now_ns, observer, event);
         let event = WorldEvent::Dropped { from, to, message, sent, why: DropReason::NoSuchNode };
-        self.trace.emit(self.now_ns, observer, event);
+        self.trace.emit_slowly(self.now_ns, observer, event);
     }
 
     #[cold]
@@ -129,7 +129,7 @@ impl<P: Process> World<P> {
         match node.close(id) {
             Some((client, handle)) => self.send_reply(at, client, handle, reply, observer),
             None => {
-                self.trace.emit(self.now_ns, observer, WorldEvent::RepliedToNobody { from, id, reply: &reply });
+                self.trace.emit_slowly(self.now_ns, observer, WorldEvent::RepliedToNobody { from, id, reply: &reply });
             }
         }
     }

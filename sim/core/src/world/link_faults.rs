@@ -37,7 +37,7 @@ impl<P: Process> World<P> {
             return false;
         }
         let weather = link.weather();
-        let number = self.trace.emit(self.now_ns, observer, WorldEvent::LinkWeatherSet { from, to, weather });
+        let number = self.trace.emit_slowly(self.now_ns, observer, WorldEvent::LinkWeatherSet { from, to, weather });
         if was_busy && link.free_at_ns() == 0 {
             link.reset(number);
         }
@@ -60,7 +60,7 @@ impl<P: Process> World<P> {
         let (Passage { fate, due_ns, tie, copy_due_ns }, is_garbled) = link.send_with_faults(self.now_ns, seen);
         self.count(&fate);
         let event = WorldEvent::Sent { from: self.nodes[from].id, to: self.nodes[to].id, message: &message, fate, due_ns };
-        let sent = self.trace.emit(self.now_ns, observer, event);
+        let sent = self.trace.emit_slowly(self.now_ns, observer, event);
         if is_garbled {
             let slot = self.garbled.insert(Garbled { from, to, sent });
             self.queue.push(due_ns, tie, What::Garbled(slot));

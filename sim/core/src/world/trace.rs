@@ -28,7 +28,12 @@ impl Trace {
     /// Always inlined, as is the encoding of frequent events. Each caller emits a known kind of event, so only the
     /// encoding of its fields remains.
     #[inline(always)]
-    pub(crate) fn emit<P: Process>(&mut self, at_ns: u64, observer: &mut impl Observer<P>, event: WorldEvent<'_, P>) -> u64 {
+    pub(crate) fn emit<P: Process>(
+        &mut self,
+        at_ns: u64,
+        observer: &mut (impl Observer<P> + ?Sized),
+        event: WorldEvent<'_, P>,
+    ) -> u64 {
         // A local copy can stay in registers.
         let mut fold = self.fold;
         if at_ns != self.at_ns {
@@ -43,6 +48,17 @@ impl Trace {
         }
         observer.event(at_ns, self.events, event);
         self.events
+    }
+
+    /// As [`Self::emit`], where speed does not matter. The compiler first copies all checks into each caller of that function.
+    #[inline(never)]
+    pub(crate) fn emit_slowly<P: Process>(
+        &mut self,
+        at_ns: u64,
+        observer: &mut dyn Observer<P>,
+        event: WorldEvent<'_, P>,
+    ) -> u64 {
+        self.emit(at_ns, observer, event)
     }
 
     #[cold]

@@ -34,13 +34,13 @@ use crate::world::{CLOCK_ORIGIN_NS, ClientId, Observer, RequestHandle, Status, W
 
 /// Processes.
 impl<M: StateMachine + Send + 'static> Madsim<M> {
-    pub(super) fn start_host(&mut self, node: NodeId, observer: &mut impl Observer<Node<M>>) -> bool {
+    pub(super) fn start_host(&mut self, node: NodeId, observer: &mut dyn Observer<Node<M>>) -> bool {
         self.read_journal(observer);
         let Some(at) = self.position(node).filter(|at| self.hosts[*at].status == Status::Down) else {
             return false;
         };
         let boot = self.next_boot(at);
-        self.trace.emit(self.shared.now_ns(), observer, WorldEvent::Booted { node, boot });
+        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::Booted { node, boot });
         let peers: BTreeMap<NodeId, String> =
             self.hosts.iter().enumerate().map(|(at, host)| (host.id, env::address(at))).collect();
         let is_older = self.driver.is_some_and(|driver| driver.is_older(at, boot.number.0.into()));
@@ -156,7 +156,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.position(node).filter(|at| self.hosts[*at].status != Status::Down)
     }
 
-    pub(super) fn kill_host(&mut self, node: NodeId, observer: &mut impl Observer<Node<M>>) -> bool {
+    pub(super) fn kill_host(&mut self, node: NodeId, observer: &mut dyn Observer<Node<M>>) -> bool {
         self.read_journal(observer);
         let Some(at) = self.running(node) else { return false };
         self.stop(at);
@@ -167,11 +167,11 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         let crash = self.end_boot(at);
         let machine = self.shared.machine(at);
         let event = WorldEvent::Killed { node, crash, disk: machine.device.disk() };
-        self.trace.emit(self.shared.now_ns(), observer, event);
+        self.trace.emit_slowly(self.shared.now_ns(), observer, event);
         true
     }
 
-    pub(super) fn power_loss_of_host(&mut self, node: NodeId, observer: &mut impl Observer<Node<M>>) -> bool {
+    pub(super) fn power_loss_of_host(&mut self, node: NodeId, observer: &mut dyn Observer<Node<M>>) -> bool {
         self.read_journal(observer);
         let Some(at) = self.position(node) else { return false };
         if self.hosts[at].status == Status::Down && self.shared.machine(at).device.disk().unsynced() == 0 {
@@ -182,38 +182,38 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         let loss = machine.device.lose_power();
         self.counters.lost_bytes += loss.lost_bytes;
         let event = WorldEvent::PowerLost { node, crash, loss: &loss, disk: machine.device.disk() };
-        self.trace.emit(self.shared.now_ns(), observer, event);
+        self.trace.emit_slowly(self.shared.now_ns(), observer, event);
         true
     }
 
     /// Ends the boot of a node that halted itself.
-    pub(super) fn halted(&mut self, at_ns: u64, node: NodeId, reason: &'static str, observer: &mut impl Observer<Node<M>>) {
+    pub(super) fn halted(&mut self, at_ns: u64, node: NodeId, reason: &'static str, observer: &mut dyn Observer<Node<M>>) {
         let Some(at) = self.running(node) else { return };
         let crash = self.end_boot(at);
         let machine = self.shared.machine(at);
         let event = WorldEvent::Halted { node, reason, crash, disk: machine.device.disk() };
-        self.trace.emit(at_ns, observer, event);
+        self.trace.emit_slowly(at_ns, observer, event);
     }
 
-    pub(super) fn pause_host(&mut self, node: NodeId, observer: &mut impl Observer<Node<M>>) -> bool {
+    pub(super) fn pause_host(&mut self, node: NodeId, observer: &mut dyn Observer<Node<M>>) -> bool {
         self.read_journal(observer);
         let Some(at) = self.running(node).filter(|at| self.hosts[*at].status == Status::Up) else {
             return false;
         };
         self.hosts[at].status = Status::Paused;
         self.runtime.handle().pause(self.hosts[at].madsim);
-        self.trace.emit(self.shared.now_ns(), observer, WorldEvent::Paused { node });
+        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::Paused { node });
         true
     }
 
-    pub(super) fn resume_host(&mut self, node: NodeId, observer: &mut impl Observer<Node<M>>) -> bool {
+    pub(super) fn resume_host(&mut self, node: NodeId, observer: &mut dyn Observer<Node<M>>) -> bool {
         self.read_journal(observer);
         let Some(at) = self.running(node).filter(|at| self.hosts[*at].status == Status::Paused) else {
             return false;
         };
         self.hosts[at].status = Status::Up;
         self.runtime.handle().resume(self.hosts[at].madsim);
-        self.trace.emit(self.shared.now_ns(), observer, WorldEvent::Resumed { node, waiting: 0 });
+        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::Resumed { node, waiting: 0 });
         true
     }
 
@@ -223,7 +223,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         handle: RequestHandle,
         to: NodeId,
         request: Request,
-        observer: &mut impl Observer<Node<M>>,
+        observer: &mut dyn Observer<Node<M>>,
     ) -> bool {
         self.read_journal(observer);
         let Some(at) = self.position(to) else { return false };
@@ -231,7 +231,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.shared.judge(wire::request(&request));
         let now_ns = self.shared.now_ns();
         let event = WorldEvent::Requested { client, handle, to, request: &request, fate: Fate::default(), due_ns: now_ns };
-        self.trace.emit(now_ns, observer, event);
+        self.trace.emit_slowly(now_ns, observer, event);
         self.gateways[at].ask(client, handle, request);
         true
     }
@@ -241,7 +241,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         (client, handle): (ClientId, RequestHandle),
         request: Request,
         patience_ns: u64,
-        observer: &mut impl Observer<Node<M>>,
+        observer: &mut dyn Observer<Node<M>>,
     ) -> bool {
         self.read_journal(observer);
         let cluster = self.cluster.get_or_insert_with(|| {
@@ -252,7 +252,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.counters.requests += 1;
         let (now_ns, to) = (self.shared.now_ns(), cluster.believed_leader());
         let event = WorldEvent::Requested { client, handle, to, request: &request, fate: Fate::default(), due_ns: now_ns };
-        self.trace.emit(now_ns, observer, event);
+        self.trace.emit_slowly(now_ns, observer, event);
         cluster.ask(client, handle, request, patience_ns);
         true
     }
@@ -264,7 +264,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.runtime.block_on(async { NetSim::current() })
     }
 
-    pub(super) fn cut_link(&mut self, from: NodeId, to: NodeId, cut: bool, observer: &mut impl Observer<Node<M>>) -> bool {
+    pub(super) fn cut_link(&mut self, from: NodeId, to: NodeId, cut: bool, observer: &mut dyn Observer<Node<M>>) -> bool {
         self.read_journal(observer);
         let (Some(source), Some(target)) = (self.position(from), self.position(to)) else {
             return false;
@@ -280,17 +280,17 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         } else {
             self.network().clog_link(source, target);
         }
-        self.trace.emit(self.shared.now_ns(), observer, WorldEvent::CutChanged { from, to, cuts: now });
+        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::CutChanged { from, to, cuts: now });
         true
     }
 
-    pub(super) fn reset_connections(&mut self, one: NodeId, other: NodeId, observer: &mut impl Observer<Node<M>>) -> bool {
+    pub(super) fn reset_connections(&mut self, one: NodeId, other: NodeId, observer: &mut dyn Observer<Node<M>>) -> bool {
         self.read_journal(observer);
         let (Some(first), Some(second)) = (self.position(one), self.position(other)) else {
             return false;
         };
         let ends = self.shared.reset(first, second);
-        self.trace.emit(self.shared.now_ns(), observer, WorldEvent::ConnectionReset { one, other, in_flight: ends });
+        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::ConnectionReset { one, other, in_flight: ends });
         ends > 0
     }
 
@@ -299,7 +299,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         from: NodeId,
         to: NodeId,
         weather: LinkWeather,
-        observer: &mut impl Observer<Node<M>>,
+        observer: &mut dyn Observer<Node<M>>,
     ) -> bool {
         self.read_journal(observer);
         let (Some(source), Some(target)) = (self.position(from), self.position(to)) else {
@@ -311,7 +311,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         let same = (weather.latency_min_ns, weather.latency_max_ns) == (self.base.latency_min_ns, self.base.latency_max_ns);
         let extra = if same { (0, 0) } else { (beyond(weather.latency_min_ns), beyond(weather.latency_max_ns)) };
         self.shared.set_extra(source, target, extra);
-        self.trace.emit(self.shared.now_ns(), observer, WorldEvent::LinkWeatherSet { from, to, weather });
+        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::LinkWeatherSet { from, to, weather });
         true
     }
 
@@ -321,7 +321,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         from: NodeId,
         to: NodeId,
         faults: &LinkFaults,
-        observer: &mut impl Observer<Node<M>>,
+        observer: &mut dyn Observer<Node<M>>,
     ) -> bool {
         self.read_journal(observer);
         let (Some(source), Some(target)) = (self.position(from), self.position(to)) else {
@@ -330,12 +330,12 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         let changed = self.shared.set_garble(source, target, faults.garble_ppm);
         if changed {
             let weather = self.weather.get(&(source, target)).copied().unwrap_or(self.base);
-            self.trace.emit(self.shared.now_ns(), observer, WorldEvent::LinkWeatherSet { from, to, weather });
+            self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::LinkWeatherSet { from, to, weather });
         }
         changed
     }
 
-    pub(super) fn change_disk(&mut self, node: NodeId, weather: DiskWeather, observer: &mut impl Observer<Node<M>>) -> bool {
+    pub(super) fn change_disk(&mut self, node: NodeId, weather: DiskWeather, observer: &mut dyn Observer<Node<M>>) -> bool {
         self.read_journal(observer);
         let Some(at) = self.position(node) else { return false };
         let waker = {
@@ -346,7 +346,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         if let Some(waker) = waker {
             waker.wake();
         }
-        self.trace.emit(self.shared.now_ns(), observer, WorldEvent::DiskWeatherSet { node, weather });
+        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::DiskWeatherSet { node, weather });
         true
     }
 
@@ -356,7 +356,7 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         id: u32,
         fault: DiskFault,
         allowed: bool,
-        observer: &mut impl Observer<Node<M>>,
+        observer: &mut dyn Observer<Node<M>>,
     ) -> Option<FaultOutcome> {
         self.read_journal(observer);
         let at = self.position(node)?;
@@ -370,44 +370,44 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             machine.device.inflict(id, fault)
         };
         let event = WorldEvent::DiskFaulted { node, id, fault, dealt, disk: machine.device.disk() };
-        self.trace.emit(self.shared.now_ns(), observer, event);
+        self.trace.emit_slowly(self.shared.now_ns(), observer, event);
         Some(dealt)
     }
 
-    pub(super) fn relieve_disk(&mut self, node: NodeId, id: u32, observer: &mut impl Observer<Node<M>>) -> bool {
+    pub(super) fn relieve_disk(&mut self, node: NodeId, id: u32, observer: &mut dyn Observer<Node<M>>) -> bool {
         self.read_journal(observer);
         let Some(at) = self.position(node) else { return false };
         let ended = self.shared.machine(at).device.relieve(id);
         if ended {
-            self.trace.emit(self.shared.now_ns(), observer, WorldEvent::DiskRelieved { node, id });
+            self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::DiskRelieved { node, id });
         }
         ended
     }
 
-    pub(super) fn change_clock_rate(&mut self, node: NodeId, rate_ppm: u32, observer: &mut impl Observer<Node<M>>) -> bool {
+    pub(super) fn change_clock_rate(&mut self, node: NodeId, rate_ppm: u32, observer: &mut dyn Observer<Node<M>>) -> bool {
         self.read_journal(observer);
         if !(RATE_PPM_MIN..=RATE_PPM_MAX).contains(&rate_ppm) {
             return false;
         }
         let Some(at) = self.position(node) else { return false };
         self.shared.change_clock(at, |clock, now_ns| clock.set_rate(now_ns, rate_ppm));
-        self.trace.emit(self.shared.now_ns(), observer, WorldEvent::ClockRateSet { node, rate_ppm });
+        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::ClockRateSet { node, rate_ppm });
         true
     }
 
-    pub(super) fn jump_clock(&mut self, node: NodeId, by_ns: u64, observer: &mut impl Observer<Node<M>>) -> bool {
+    pub(super) fn jump_clock(&mut self, node: NodeId, by_ns: u64, observer: &mut dyn Observer<Node<M>>) -> bool {
         self.read_journal(observer);
         let Some(at) = self.running(node) else { return false };
         self.shared.change_clock(at, |clock, now_ns| clock.shift(now_ns, by_ns));
-        self.trace.emit(self.shared.now_ns(), observer, WorldEvent::ClockShifted { node, by_ns });
+        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::ClockShifted { node, by_ns });
         true
     }
 
-    pub(super) fn change_clock_offset(&mut self, node: NodeId, offset_ns: u64, observer: &mut impl Observer<Node<M>>) -> bool {
+    pub(super) fn change_clock_offset(&mut self, node: NodeId, offset_ns: u64, observer: &mut dyn Observer<Node<M>>) -> bool {
         self.read_journal(observer);
         let Some(at) = self.position(node) else { return false };
         self.hosts[at].clock_offset_ns = offset_ns;
-        self.trace.emit(self.shared.now_ns(), observer, WorldEvent::ClockOffsetSet { node, offset_ns });
+        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::ClockOffsetSet { node, offset_ns });
         true
     }
 }

@@ -15,7 +15,7 @@ use crate::world::{Observer, Step, WorldEvent};
 
 impl<M: StateMachine + Send + 'static> Madsim<M> {
     /// Emits all events since the last call.
-    pub(super) fn read_journal(&mut self, observer: &mut impl Observer<Node<M>>) {
+    pub(super) fn read_journal(&mut self, observer: &mut dyn Observer<Node<M>>) {
         let mut entries = self.shared.journal().take(std::mem::take(&mut self.space));
         for (at_ns, entry) in entries.drain(..) {
             self.emit(at_ns, entry, observer);
@@ -23,12 +23,12 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         self.space = entries;
     }
 
-    fn emit(&mut self, at_ns: u64, entry: Entry, observer: &mut impl Observer<Node<M>>) {
+    fn emit(&mut self, at_ns: u64, entry: Entry, observer: &mut dyn Observer<Node<M>>) {
         match entry {
             Entry::Sent { from, to, message } => {
                 self.counters.messages += 1;
                 let event = WorldEvent::Sent { from, to, message: &message, fate: Fate::default(), due_ns: at_ns };
-                let number = self.trace.emit(at_ns, observer, event);
+                let number = self.trace.emit_slowly(at_ns, observer, event);
                 self.transport.sent(number, from, to, message);
             }
             Entry::Delivered { from, to, message } => {
@@ -38,20 +38,20 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
                     0
                 });
                 let event = WorldEvent::Delivered { from, to, message: &message, sent, copy: false };
-                self.trace.emit(at_ns, observer, event);
+                self.trace.emit_slowly(at_ns, observer, event);
             }
             Entry::TimerFired { node, local } => {
                 self.counters.timers += 1;
-                self.trace.emit(at_ns, observer, WorldEvent::TimerFired { node, local });
+                self.trace.emit_slowly(at_ns, observer, WorldEvent::TimerFired { node, local });
             }
             Entry::Observed { node, observation } => {
-                self.trace.emit(at_ns, observer, WorldEvent::Observed { node, observation: &observation });
+                self.trace.emit_slowly(at_ns, observer, WorldEvent::Observed { node, observation: &observation });
             }
             Entry::DiskStarted { node, op, what } => {
-                self.trace.emit(at_ns, observer, WorldEvent::DiskStarted { node, op, what: &what });
+                self.trace.emit_slowly(at_ns, observer, WorldEvent::DiskStarted { node, op, what: &what });
             }
             Entry::DiskTouched { node, op, touch } => {
-                self.trace.emit(at_ns, observer, WorldEvent::DiskTouched { node, op, touch });
+                self.trace.emit_slowly(at_ns, observer, WorldEvent::DiskTouched { node, op, touch });
             }
             Entry::DiskDone { node, op, what, result, disk } => {
                 self.counters.disk_ops += 1;
@@ -62,11 +62,11 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
             Entry::Reply { client, handle, from, reply } => {
                 self.counters.replies += 1;
                 let event = WorldEvent::ReplyDelivered { client, handle, from, reply: &reply, sent: 0, copy: false };
-                self.trace.emit(at_ns, observer, event);
+                self.trace.emit_slowly(at_ns, observer, event);
                 self.steps.push_back(Step::Reply { client, handle, from, reply });
             }
             Entry::Woken { token } => {
-                self.trace.emit(at_ns, observer, WorldEvent::Woken { token });
+                self.trace.emit_slowly(at_ns, observer, WorldEvent::Woken { token });
                 self.steps.push_back(Step::External { token });
             }
             Entry::Violated(violation) => {
@@ -82,12 +82,12 @@ impl<M: StateMachine + Send + 'static> Madsim<M> {
         what: &DiskOp,
         result: &Result<DiskReply, squall_raft::process::DiskError>,
         disk: Option<&Disk>,
-        observer: &mut impl Observer<Node<M>>,
+        observer: &mut dyn Observer<Node<M>>,
     ) {
         let Some(at) = self.position(node) else { return };
         // Only a sync changes the promised files, and each sync brings a copy of its disk along.
         let machine = self.shared.machine(at);
         let disk = disk.unwrap_or_else(|| machine.device.disk());
-        self.trace.emit(at_ns, observer, WorldEvent::DiskDone { node, op, what, result, disk });
+        self.trace.emit_slowly(at_ns, observer, WorldEvent::DiskDone { node, op, what, result, disk });
     }
 }

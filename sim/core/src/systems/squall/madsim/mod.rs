@@ -450,7 +450,7 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
         self.read_journal(observer);
         let Some(at) = self.position(node) else { return false };
         change(&mut self.hosts[at].config);
-        self.trace.emit(self.shared.now_ns(), observer, WorldEvent::Reconfigured { node });
+        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::Reconfigured { node });
         true
     }
 
@@ -498,7 +498,7 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
 
     fn set_client_weather(&mut self, client: ClientId, weather: LinkWeather, observer: &mut impl Observer<Node<M>>) -> bool {
         self.read_journal(observer);
-        self.trace.emit(self.shared.now_ns(), observer, WorldEvent::ClientWeatherSet { client, weather });
+        self.trace.emit_slowly(self.shared.now_ns(), observer, WorldEvent::ClientWeatherSet { client, weather });
         true
     }
 
@@ -570,7 +570,7 @@ impl<M: StateMachine + Send + 'static> Arena<Node<M>> for Madsim<M> {
         self.read_journal(observer);
         let now_ns = self.shared.now_ns();
         let at_ns = at_ns.max(now_ns);
-        self.trace.emit(now_ns, observer, WorldEvent::WakeSet { at_ns, token });
+        self.trace.emit_slowly(now_ns, observer, WorldEvent::WakeSet { at_ns, token });
         self.shared.set_alarm(at_ns, Bell::Run { token });
     }
 }
