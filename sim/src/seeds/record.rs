@@ -205,12 +205,18 @@ impl Record {
 
     /// As [`Self::parse`], for a record of a user's system. `None` stands for the bundled key-value store.
     pub(crate) fn parse_of(system: Option<&str>, file: &str, text: &str) -> Result<Self, ScenarioError> {
-        check_format(file, text, FORMAT, "this record")?;
         let (named, rest) = split_system(text).unzip();
         let (rest, scanned) = (rest.as_deref().unwrap_or(text), Text::new(without_bom(text)));
         let locate = |invalid| ScenarioError::locate(file, text, &invalid);
-        let mut record: Self = match scanned.value(&FieldPath::new().field("format"))[..] {
-            [(_, format)] if ron::from_str(format) == Ok(1) => parse_ron(file, rest, "a seed record")?,
+        let format = match scanned.value(&FieldPath::new().field("format"))[..] {
+            [(_, format)] => ron::from_str(format).ok(),
+            _ => None,
+        };
+        if !matches!(format, Some(1..=FORMAT)) {
+            check_format(file, text, FORMAT, "this record")?;
+        }
+        let mut record: Self = match format {
+            Some(1) => parse_ron(file, rest, "a seed record")?,
             _ => parse_ron::<ShortRecord>(file, rest, "a seed record")?.into_record().map_err(locate)?,
         };
         if named.as_deref() != system {

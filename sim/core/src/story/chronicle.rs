@@ -11,7 +11,7 @@ use squall_raft::process::Label as _;
 
 use crate::network::Fate;
 use crate::plan::Plan;
-use crate::plan::text::line;
+use crate::plan::text::effect;
 use crate::run::record::causes::{Because, Causes};
 use crate::run::record::course::Steering;
 use crate::run::record::state_at::NodeState;
@@ -100,7 +100,7 @@ impl Chronicle {
         for struck in &probe.course.faults {
             let (fault, node) = (&plan.faults[struck.fault], struck.nodes[0]);
             let nodes = Vec::from_iter(struck.nodes.iter().map(|node| format!("n{node}"))).join(", ");
-            add(0, struck.at_ns, node, Kind::Fault, format!("FAULT {} hits {nodes}: {}", fault.id, line(&fault.what)));
+            add(0, struck.at_ns, node, Kind::Fault, format!("FAULT {} hits {nodes}: {}", fault.id, effect(&fault.what)));
             if struck.ends_ns > struck.at_ns {
                 add(0, struck.ends_ns, node, Kind::Fault, format!("FAULT {} ends", fault.id));
             }

@@ -9,7 +9,7 @@ use std::sync::LazyLock;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::text::{field, line, list};
+use super::text::{field, line, list, operation_line};
 use super::{Client, Clock, Disk, Ends, Engine, Fault, Network, Op, Operation, Pace, Plan};
 use crate::scenario::engine::EngineChanges;
 use crate::scenario::{self, Expect, Invalid, Kv, Mark, Nanos, Range, Scenario, given};
@@ -235,9 +235,14 @@ fn fault_line(Fault { id, when, ends, outside_atlas, what }: &Fault) -> String {
 /// A list of clients, with a line for each operation.
 pub(crate) fn clients_text(clients: &[Client]) -> String {
     let mut out = String::from("[\n");
-    for mut client in clients.iter().map(ShortClient::of) {
-        let operations = std::mem::take(&mut client.operations);
-        let lines = String::from_iter(operations.iter().map(|operation| format!("            {},\n", line(operation))));
+    for client in clients {
+        let (mut lines, mut due) = (String::new(), Nanos(0));
+        for operation in &client.operations {
+            due.0 = due.0.saturating_add(operation.think.0);
+            let (name, time) = if client.pace == Pace::AfterDue { ("at", due) } else { ("think", operation.think) };
+            operation_line(&mut lines, name, time, operation);
+        }
+        let client = ShortClient::of(&Client { operations: Vec::new(), ..*client });
         let list = if lines.is_empty() { "[]".to_owned() } else { format!("[\n{lines}        ]") };
         let _ = writeln!(out, "        {},", line(&client).replace("[]", &list));
     }

@@ -6,9 +6,9 @@ use std::fmt::Write as _;
 
 use serde::Serialize;
 
-use super::{Client, Plan, written};
-use crate::scenario::ScenarioError;
+use super::{Client, Expected, Op, Operation, Plan, Value, written};
 use crate::scenario::error::parse_ron;
+use crate::scenario::{Nanos, ScenarioError, What};
 
 impl Plan {
     /// The canonical text: equal plans have equal texts, and [`Plan::from_ron`] reads it back.
@@ -132,7 +132,60 @@ fn client(out: &mut String, client: &Client) {
     let (pace, timeout) = (line(pace), line(timeout));
     let _ = writeln!(out, "        (id: {id}, pace: {pace}, timeout: {timeout}, retries: {retries}, operations: [");
     for operation in operations {
-        let _ = writeln!(out, "            {},", line(operation));
+        operation_line(out, "think", operation.think, operation);
     }
     out.push_str("        ]),\n");
+}
+
+/// A fault on one line. Unlike [`line()`], it is compiled here, and not by an optimised caller.
+#[doc(hidden)]
+pub fn effect(what: &What) -> String {
+    line(what)
+}
+
+/// Writes an operation as [`line()`] would, with this time. A plan has thousands, and the serializer is not optimised here.
+pub(super) fn operation_line(
+    out: &mut String,
+    name: &str,
+    time: Nanos,
+    Operation { think: _, key, op, late_duplicate }: &Operation,
+) {
+    let quoted = |value: &Value| {
+        let is_plain = value.tag().bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+        if is_plain { format!("\"{value}\"") } else { line(value) }
+    };
+    let _ = write!(out, "            ({name}: \"{time}\", key: {key}, op: ");
+    let _ = match op {
+        Op::Get => write!(out, "Get"),
+        Op::Delete => write!(out, "Delete"),
+        Op::Put(value) => write!(out, "Put({})", quoted(value)),
+        Op::Append(value) => write!(out, "Append({})", quoted(value)),
+        Op::Cas { expected: Expected::LastSeen, new } => write!(out, "Cas(expected: LastSeen, new: {})", quoted(new)),
+        Op::Cas { .. } => out.write_str(&line(op)),
+    };
+    if let Some(late) = late_duplicate {
+        let _ = write!(out, ", late_duplicate: \"{late}\"");
+    }
+    out.push_str("),\n");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_operation_is_written_as_the_serializer_writes_it() {
+        for value in [("c1-2", 0), ("c1-2", 9), ("", 0), ("Say(\"a+b\\'\n\")", 0)].map(|(tag, bytes)| Value::sized(tag, bytes)) {
+            let expected = [Expected::LastSeen, Expected::Absent, Expected::Value(value.clone())];
+            let swaps = expected.map(|expected| Op::Cas { expected, new: value.clone() });
+            for op in [Op::Get, Op::Delete, Op::Put(value.clone()), Op::Append(value)].into_iter().chain(swaps) {
+                for late_duplicate in [None, Some(Nanos::ms(3))] {
+                    let (operation, mut out) =
+                        (Operation { think: Nanos(1_500), key: 7, op: op.clone(), late_duplicate }, String::new());
+                    operation_line(&mut out, "think", operation.think, &operation);
+                    assert_eq!(out, format!("            {},\n", line(&operation)));
+                }
+            }
+        }
+    }
 }

@@ -157,12 +157,14 @@ pub fn without_bom(text: &str) -> &str {
 /// If the text is no such value. The error has the position, the found text and the expected one.
 pub fn parse_ron<T: DeserializeOwned>(file: &str, text: &str, what: &str) -> Result<T, ScenarioError> {
     let text = without_bom(text);
-    let scanned = Text::new(text);
-    if scanned.is_empty() {
-        let found = if text.is_empty() { "an empty file" } else { "nothing but white space and comments" };
-        return Err(ScenarioError::of_file(file, found, what));
-    }
-    ron::from_str(text).map_err(|error| reword(file, &scanned, &error, what))
+    ron::from_str(text).map_err(|error| {
+        let scanned = Text::new(text);
+        if scanned.is_empty() {
+            let found = if text.is_empty() { "an empty file" } else { "nothing but white space and comments" };
+            return ScenarioError::of_file(file, found, what);
+        }
+        reword(file, &scanned, &error, what)
+    })
 }
 
 /// An error of ron in our words, with its byte offset.
