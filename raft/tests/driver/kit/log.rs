@@ -1,7 +1,5 @@
 //! The log lines of one test, whose runtime must have one thread.
 
-#![expect(clippy::disallowed_macros, reason = "each test has a thread")]
-
 use std::cell::RefCell;
 use std::io;
 use std::sync::Once;
