@@ -125,6 +125,13 @@ pub struct Part {
     pub failures_max: usize,
 }
 
+impl Part {
+    /// Returns whether it may have the operation with this number, at any node.
+    fn has(self, op: u64) -> bool {
+        self.only.map_or(op.is_multiple_of(self.every.max(1)), |only| only.op == op)
+    }
+}
+
 /// Walks the crash points of a run.
 ///
 /// Calls `told` after each operation of the run, with the virtual time and the results so far.
@@ -143,14 +150,17 @@ pub fn walk<S: System>(
     let mut walker = Walker { walk: Walk::default(), part };
     let mut ops = vec![0_u64; usize::try_from(plan.nodes).unwrap_or(0) + 1];
     while trunk.is_in_safety_phase() {
-        let before = trunk.clone();
+        // A copy costs much more than a step.
+        let before = ops[1..].iter().any(|op| part.has(op + 1)).then(|| trunk.clone());
         spy.done = None;
         trunk.step(&mut spy);
         let Some(node) = spy.done else { continue };
         let Some(op) = usize::try_from(node.0).ok().and_then(|at| ops.get_mut(at)) else { continue };
         *op += 1;
         if trunk.is_in_safety_phase() {
-            walker.at(node, *op, &before, &trunk);
+            if let Some(before) = before.filter(|_| part.has(*op)) {
+                walker.at(node, *op, &before, &trunk);
+            }
             walker.walk.facts = spy.facts.clone();
             told(trunk.now_ns(), &walker.walk);
         }
@@ -175,9 +185,6 @@ impl Walker {
     /// Walks the crash points of one operation.
     #[inline(never)]
     fn at<S: System>(&mut self, node: NodeId, op: u64, before: &Run<S>, after: &Run<S>) {
-        if self.part.only.is_none() && self.part.every > 1 && !op.is_multiple_of(self.part.every) {
-            return;
-        }
         for death in Death::ALL {
             let point = Point { node: node.0, op, death, again: None };
             if self.part.only.is_some_and(|only| (only.node, only.op, only.death) != (point.node, point.op, point.death)) {
