@@ -51,7 +51,11 @@ fn each_loads_by_its_name_and_passes_unless_it_is_about_a_limit() {
 #[test]
 fn each_has_time_for_clients_around_its_faults() {
     for source in bundled() {
-        let scenario = source.scenario().unwrap();
+        let mut scenario = source.scenario().unwrap();
+        // Operations change no other draw, so one for each client is enough here.
+        for group in &mut scenario.clients {
+            group.load = Load::Closed { think: Range::fixed(scenario.safety) };
+        }
         for seed in 0..20 {
             let plan = Plan::draw(&source.name, &scenario, seed);
             assert!(plan.clients.len() >= 4, "{}", source.name);

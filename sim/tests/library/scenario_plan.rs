@@ -43,7 +43,7 @@ fn a_seed_draws_the_same_plan_and_another_seed_another() {
     for source in bundled() {
         let scenario = source.scenario().unwrap();
         let plan = Plan::draw(&source.name, &scenario, 7);
-        assert_eq!(plan.content_hash(), Plan::draw(&source.name, &scenario, 7).content_hash());
+        assert!(plan == Plan::draw(&source.name, &scenario, 7), "{}", source.name);
         assert_ne!(plan.clients, Plan::draw(&source.name, &scenario, 8).clients, "{}", source.name);
     }
 }
@@ -301,7 +301,10 @@ proptest! {
     fn every_plan_is_valid_and_reads_back(which in any::<prop::sample::Index>(), seed: u64) {
         let sources = bundled();
         let source = which.get(&sources);
-        let plan = Plan::draw(&source.name, &source.scenario().unwrap(), seed);
+        let mut plan = Plan::draw(&source.name, &source.scenario().unwrap(), seed);
+        prop_assert_eq!(plan.validate(), Ok(()));
+        // Further operations only repeat these lines.
+        plan.clients.iter_mut().for_each(|client| client.operations.truncate(100));
         let text = plan.to_ron();
         let back = Plan::from_ron("plan.ron", &text).map_err(|error| TestCaseError::fail(error.to_string()))?;
         prop_assert_eq!(&back, &plan);

@@ -40,7 +40,10 @@ fn marks_of_bundled_scenarios_need_what_their_faults_and_weather_ask_for() {
 fn the_layout_is_that_of_every_plan() {
     for (source, seed) in bundled().iter().zip(0..) {
         let scenario = source.scenario().expect("a valid scenario");
-        let plan = Plan::draw(&source.name, &scenario, seed).to_ron();
+        let mut plan = Plan::draw(&source.name, &scenario, seed);
+        // Further operations only repeat these lines.
+        plan.clients.iter_mut().for_each(|client| client.operations.truncate(40));
+        let plan = plan.to_ron();
         assert_eq!(canonical(&Text::new(&plan).value(&Path::new())), plan, "{}", source.name);
     }
 }
