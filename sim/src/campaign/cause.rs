@@ -21,7 +21,6 @@ const DEMANDS: [(Demand, &str); 6] = [
 /// The cause of a failure with this property and this message.
 ///
 /// ```
-/// # use squall_core as squall_sim;
 /// use squall_checkers::violation::Property;
 /// use squall_sim::campaign::cause::cause;
 ///
