@@ -7,7 +7,7 @@
 //!
 //! Not here: the driver under faults (`squall-sim` runs it on simulated machines). Read next: [`kit`].
 
-#![expect(clippy::disallowed_macros, reason = "for `kit::log`, where each test has a thread; clippy takes it only here")]
+#![expect(clippy::disallowed_macros, reason = "for `kit`, where each test has a thread; clippy takes it only here")]
 #![expect(clippy::unwrap_used, reason = "helpers of tests fail as tests do")]
 
 mod kit;

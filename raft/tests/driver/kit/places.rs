@@ -1,5 +1,6 @@
 //! Folders and addresses that only one test uses.
 
+use std::cell::RefCell;
 use std::io;
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -11,7 +12,24 @@ pub fn unused_path(name: &str) -> PathBuf {
     if let Err(error) = std::fs::remove_dir_all(&path) {
         assert_eq!(error.kind(), io::ErrorKind::NotFound, "{}: {error}", path.display());
     }
+    USED.with_borrow_mut(|used| used.0.push(path.clone()));
     path
+}
+
+/// The folders of a test, which are removed when its thread ends. Each log reserves a segment, and all of them take 13 GB.
+/// `SQUALL_KEEP=1` leaves them for a look.
+struct Used(Vec<PathBuf>);
+
+impl Drop for Used {
+    fn drop(&mut self) {
+        if std::env::var_os("SQUALL_KEEP").is_none() {
+            self.0.iter().for_each(|path| drop(std::fs::remove_dir_all(path)));
+        }
+    }
+}
+
+thread_local! {
+    static USED: RefCell<Used> = const { RefCell::new(Used(Vec::new())) };
 }
 
 /// An empty folder at an [`unused_path`].
