@@ -19,7 +19,7 @@ pub struct ScenarioExtras {
 /// The further settings of a run. A record must repeat them, so each one has a spelling in the plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PlanExtras {
-    /// Whether copies of the nodes' cores are drilled. `never: ["drilled"]` turns it off.
+    /// Set if copies of the nodes' cores are drilled. `never: ["drilled"]` turns it off.
     pub drills: bool,
 }
 

@@ -26,7 +26,7 @@ pub struct Named {
     pub scenario: Scenario,
 }
 
-/// What a system can do. The default is that of the engine.
+/// The arenas, faults and reports that a system supports. The default is that of the engine.
 #[derive(Clone, Debug)]
 pub struct Support {
     /// The arenas in which it runs.
@@ -65,7 +65,7 @@ pub trait AnySystem: Sync {
         Ok(())
     }
 
-    /// What it can do.
+    /// The arenas, faults and reports that it supports.
     fn support(&self) -> Support {
         Support::default()
     }
