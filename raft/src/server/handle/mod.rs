@@ -105,6 +105,13 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         self.untyped.within(limit).typed()
     }
 
+    /// The same member with other types, so that a simulator needs only one type of handle. The caller vouches for them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn retyped<N: Replicated>(self) -> Raft<N, E> {
+        self.untyped.typed()
+    }
+
     /// Has a command carried out exactly once, whichever member leads.
     ///
     /// # Errors
