@@ -154,6 +154,10 @@ pub trait Env: Clone + Send + Sync + 'static {
         true
     }
 
+    /// Tells a simulator that the present task calls `apply` with this command.
+    #[doc(hidden)]
+    fn submits(&self, _command: &bytes::Bytes) {}
+
     /// 64 random bits.
     fn entropy(&self) -> u64;
 }

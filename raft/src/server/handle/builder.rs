@@ -79,6 +79,7 @@ pub struct Builder<M: Replicated> {
     pub(super) tap: OwnTap<M::Inner>,
     /// A pointer, so that only a crate that calls [`Self::tap`] generates a driver for its state machine.
     pub(super) launcher: MakeLauncher<M::Inner>,
+    pub(super) wrappers: Vec<Box<dyn FnOnce(AnyMachine) -> AnyMachine + Send>>,
     pub(super) parts: Parts,
     pub(super) settings: Settings,
 }
@@ -183,7 +184,8 @@ impl<M: Replicated> Builder<M> {
             config: Vec::new(),
             limits: Vec::new(),
         };
-        Self { machine, tap: None, launcher: |machine, _| launcher(AnyMachine::new(machine), None), parts, settings }
+        let launcher = |machine, _| launcher(AnyMachine::new(machine), None);
+        Self { machine, tap: None, launcher, wrappers: Vec::new(), parts, settings }
     }
 
     /// The host and port at which members and clients connect. Default: a free port on loopback. Any other host needs TLS, or
@@ -340,6 +342,13 @@ impl<M: Replicated> Builder<M> {
     /// and only at the first start. Members with and without a handle form one cluster, so they can be moved one by one.
     pub fn adopt(mut self, config: &Config, peers: &BTreeMap<NodeId, String>) -> Self {
         self.settings.adopts = Some((config.clone(), peers.clone()));
+        self
+    }
+
+    /// Lets [`Self::start_erased_in`] put another state machine around this one. It must implement [`StateMachine::wrapped`].
+    #[doc(hidden)]
+    pub fn wrap(mut self, wrapper: impl FnOnce(AnyMachine) -> AnyMachine + Send + 'static) -> Self {
+        self.wrappers.push(Box::new(wrapper));
         self
     }
 

@@ -115,6 +115,12 @@ pub trait Replicated: Sized + 'static {
         None
     }
 
+    /// The command of a [`Machine`] in some bytes.
+    #[doc(hidden)]
+    fn command(_bytes: &[u8]) -> Option<Self::Command> {
+        None
+    }
+
     /// As [`Machine::tend`].
     fn tend<E: Env>(raft: Raft<Self, E>) -> impl Future<Output = ()> + Send {
         drop(raft);

@@ -275,6 +275,7 @@ impl<E: Env> ClusterClient<E> {
     /// As [`Raft::apply`]. A cluster of another state machine, or of an older version, refuses the command.
     pub async fn apply<M: Replicated>(&self, command: M::Command) -> Result<Done<M::Answer>, Failure> {
         let command = M::encode(command)?;
+        self.env().submits(&command);
         let (index, answer) = self.command_at(command.clone()).await.map_err(|failure| match failure {
             Failure::Refused(Refused::Unreadable) => M::why_unreadable(&command).map_or(failure, Failure::Invalid),
             other => other,

@@ -59,7 +59,7 @@ impl<M: Replicated> Builder<M> {
     /// # Errors
     /// See [`BuildError`].
     pub async fn start(self) -> Result<Raft<M>, BuildError> {
-        let Self { machine, tap, launcher, parts, mut settings } = self;
+        let Self { machine, tap, launcher, parts, mut settings, .. } = self;
         let (env, boot, file) = parts.open(&mut settings).await?;
         start(env, boot, settings, file, Hooks::of::<M>(&machine), launcher(machine, tap)).await.map(Untyped::typed)
     }
@@ -84,10 +84,11 @@ impl<M: Replicated> Builder<M> {
         boot: BootNumber,
         tap: Box<dyn Tap<AnyMachine>>,
     ) -> Result<Raft<M, E>, BuildError> {
-        let Self { machine, settings, .. } = self;
+        let Self { machine, settings, wrappers, .. } = self;
         settings.check()?;
         let hooks = Hooks::of::<M>(&machine);
-        start(env, boot, settings, None, hooks, launcher(AnyMachine::new(machine), Some(tap))).await.map(Untyped::typed)
+        let machine = wrappers.into_iter().fold(AnyMachine::new(machine), |machine, wrap| wrap(machine));
+        start(env, boot, settings, None, hooks, launcher(machine, Some(tap))).await.map(Untyped::typed)
     }
 }
 

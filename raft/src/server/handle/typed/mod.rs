@@ -60,6 +60,10 @@ impl<M: Machine> Replicated for M {
         read_command::<M>(command).err()
     }
 
+    fn command(bytes: &[u8]) -> Option<M::Command> {
+        read_command::<M>(bytes).ok().map(|(command, _)| command)
+    }
+
     fn surveyed(inner: &Typed<M>) -> Option<&dyn Surveyed> {
         Some(inner)
     }
