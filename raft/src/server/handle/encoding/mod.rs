@@ -21,8 +21,9 @@ use serde::de::value::Error;
 
 use cbor::{SECOND, Writer};
 use hash::Hasher;
-use read::{Limits, read};
-use walk::{Doubt, Style, walk};
+// cargo-gamma hangs at the import of a function that has the name of its module, so `read` and `walk` keep their paths.
+use read::Limits;
+use walk::{Doubt, Style};
 
 /// The formats of a value, the oldest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,27 +54,27 @@ pub(super) fn encode_checked<T: Serialize + DeserializeOwned>(value: &T, prefix:
 /// Appends a value in the given format, even if that changes it.
 pub(super) fn encode_as<T: Serialize>(format: Format, value: &T, prefix: Vec<u8>) -> Result<Vec<u8>, String> {
     let mut writer = Writer::after(prefix);
-    walk(value, format.into(), &mut writer)?;
+    walk::walk(value, format.into(), &mut writer)?;
     Ok(writer.into_bytes())
 }
 
 /// The number of bytes that [`encode_as`] would append.
 pub(super) fn encoded_len<T: Serialize>(format: Format, value: &T) -> Result<usize, String> {
     let mut writer = Writer::counting();
-    walk(value, format.into(), &mut writer)?;
+    walk::walk(value, format.into(), &mut writer)?;
     Ok(writer.count())
 }
 
 /// Decodes a value of either format.
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    read(bytes, Limits::Own, |value| value)
+    read::read(bytes, Limits::Own, |value| value)
 }
 
 /// Like [`decode`], but refuses a value in [`Format::First`] that is too deep or too long for the oldest readers of that format.
 ///
 /// An old client can send such a command, and an old member would halt at it.
 pub(super) fn decode_strictly<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    read(bytes, Limits::Oldest, |value| value)
+    read::read(bytes, Limits::Oldest, |value| value)
 }
 
 /// A hash of a value that ignores the order of maps and sequences. It is the same on all platforms and in all releases.
@@ -92,23 +93,23 @@ struct Summary {
 impl Summary {
     fn of<T: Serialize>(value: &T) -> Result<Self, String> {
         let mut hasher = Hasher::default();
-        let seen = walk(value, Style::Second, &mut hasher)?;
+        let seen = walk::walk(value, Style::Second, &mut hasher)?;
         Ok(Self { hash: hasher.finish(), fragile: seen.fragile })
     }
 }
 
 fn encode_doubting<T: Serialize + DeserializeOwned>(value: &T, prefix: Vec<u8>, least: Doubt) -> Result<Vec<u8>, String> {
     let mut writer = Writer::after(prefix);
-    let doubt = walk(value, Style::First, &mut writer)?.doubt.max(least);
+    let doubt = walk::walk(value, Style::First, &mut writer)?.doubt.max(least);
     if doubt != Doubt::None {
         // A value without a human-readable form has no summary. It only has to decode.
         let summary = |value: &T| (doubt == Doubt::MayChange).then(|| Summary::of(value).ok()).flatten().unwrap_or_default();
         let mut written = Style::First;
         let chosen = choose(summary(value), &mut |style| {
             if std::mem::replace(&mut written, style) != style {
-                walk(value, style, &mut writer)?;
+                walk::walk(value, style, &mut writer)?;
             }
-            read(writer.value(), Limits::Oldest, |copy| summary(&copy))
+            read::read(writer.value(), Limits::Oldest, |copy| summary(&copy))
         });
         chosen.map_err(|why| format!("its type cannot read what it wrote: {why}"))?;
     }
