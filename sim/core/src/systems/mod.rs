@@ -7,6 +7,7 @@
 pub mod application;
 #[cfg(feature = "harness")]
 mod guard;
+pub mod handle;
 #[cfg(feature = "harness")]
 pub mod protocol;
 pub(crate) mod raft;

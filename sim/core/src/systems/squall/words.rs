@@ -128,7 +128,7 @@ impl fmt::Display for Payload<'_> {
     }
 }
 
-struct Requested<'a>(&'a Request);
+pub(crate) struct Requested<'a>(pub &'a Request);
 
 impl fmt::Display for Requested<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -144,7 +144,7 @@ impl fmt::Display for Requested<'_> {
     }
 }
 
-struct Answered<'a>(&'a Reply);
+pub(crate) struct Answered<'a>(pub &'a Reply);
 
 impl fmt::Display for Answered<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
