@@ -38,9 +38,9 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-#[doc(hidden)]
-pub use self::backup::revive_record;
 pub use self::backup::{Backup, RestoreFailure, Restored, restore};
+#[doc(hidden)]
+pub use self::backup::{restore_into, revive_record};
 pub use self::builder::{BuildError, Builder};
 pub use self::events::{Event, Leadership, Leaderships, Observer, Overflow};
 pub use self::machine::{Machine, Raw, Replicated};

@@ -14,7 +14,7 @@ use crate::scenario::check::PRIORITY_MAX;
 use crate::scenario::engine::Pick;
 use crate::scenario::fault::Fields;
 use crate::scenario::range::Bound;
-use crate::scenario::{self, Cut, Event, Family, MessageKind, Nanos, Range, Scenario, Target, What, Whose};
+use crate::scenario::{self, Cut, Event, Family, Join, MessageKind, Nanos, Range, Scenario, Target, What, Whose};
 
 impl Plan {
     /// Draws everything that a seed decides before the run.
@@ -312,6 +312,12 @@ impl Fields for Occurrences<'_> {
 
     fn spread<T: Bound>(&mut self, _: &'static str, spread: &mut Range<T>, _: (T, T)) {
         *spread = self.sampler.narrow(&mut self.stream, *spread);
+    }
+
+    fn ways(&mut self, _: &'static str, ways: &mut Vec<Join>) {
+        if ways.len() > 1 {
+            *ways = vec![one_of(ways, &mut self.stream)];
+        }
     }
 
     fn messages(&mut self, _: &'static str, kinds: &mut Vec<MessageKind>) {

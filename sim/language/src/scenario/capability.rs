@@ -66,6 +66,7 @@ capabilities! {
     Snapshot = "snapshot": "An operator who tells nodes to take a snapshot.",
     Slip = "slip": "A node that starts with another folder or other settings than it had.",
     QuietHealing = "quiet_healing": "Clients that leave when the faults end.",
+    Deployment = "deployment": "Machines that run handles, and their operator.",
 }
 
 impl Scenario {

@@ -154,6 +154,8 @@ impl Advice<'_> {
 
     fn about_faults(&self) -> Vec<Invalid> {
         let mut warnings = Vec::new();
+        // The first start of a deployment is worth disturbing.
+        let is_deployed = self.scenario.faults.iter().any(|fault| fault.what.is_of_deployment());
         let loses_power =
             self.scenario.faults.iter().any(|fault| {
                 matches!(fault.what, What::PowerLoss(_) | What::WipeDisk(_) | What::LoseTail(_) | What::Anything(_))
@@ -168,7 +170,7 @@ impl Advice<'_> {
                 When::At(at) | When::Between(at, _) => at,
                 When::On { .. } | When::DiskOp { .. } => continue,
             };
-            if start < BEFORE_FAULTS {
+            if start < BEFORE_FAULTS && !is_deployed {
                 let expected = format!("{BEFORE_FAULTS} at least: before, the cluster has no leader yet and clients no answers");
                 warnings.push(invalid(path.field("when").item(0), &start.to_string(), &expected));
             }

@@ -97,7 +97,8 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             Action::Kill(node) => {
                 arena.kill(NodeId(node), both);
             }
-            Action::Order { .. } | Action::Slip { .. } | Action::Renew(_) | Action::Rot { .. } => {} // The system has done it.
+            // The system has done it.
+            Action::Order { .. } | Action::Life { .. } | Action::Slip { .. } | Action::Renew(_) | Action::Rot { .. } => {}
             #[expect(deprecated, reason = "they stay for those who name them")]
             Action::Campaign(_) | Action::HandOver(_) | Action::Members { .. } | Action::Change { .. } | Action::Snapshot(_) => {
                 unreachable!("found {action:?}, expected `Action::Order`")

@@ -32,7 +32,7 @@ use crate::systems::guard::Guard;
 use crate::world::{Observer, WorldEvent};
 
 /// The faults that no protocol meets. They need our engine's files, or damage that a journal cannot survive.
-const NEVER: [Capability; 7] = [
+const NEVER: [Capability; 8] = [
     Capability::LyingFsync,
     Capability::BitRot,
     Capability::RotAt,
@@ -40,6 +40,7 @@ const NEVER: [Capability; 7] = [
     Capability::Wipe,
     Capability::Renewal,
     Capability::Slip,
+    Capability::Deployment,
 ];
 
 /// The faults that only a Raft meets.

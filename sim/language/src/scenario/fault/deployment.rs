@@ -1,0 +1,64 @@
+//! The words and rules that only the faults of a deployment need. Not here: their rows ([`What`]).
+
+use serde::{Deserialize, Serialize};
+
+use super::What;
+use crate::scenario::capability::Capability;
+use crate::scenario::lists;
+use crate::scenario::path::{Path, Problems};
+
+/// The addresses that the machines of a deployment give to `Builder::join`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Join {
+    /// One list with the address of each machine.
+    #[default]
+    List,
+    /// One list with a name for each machine. Order and spelling differ.
+    Names,
+    /// The address of one machine. That one has no list.
+    Seed,
+    /// One name with the addresses of all machines.
+    Name,
+    /// The address of a load balancer.
+    Balancer,
+}
+
+/// A fault of a scenario or of a plan.
+pub(crate) struct Timed<'a> {
+    pub what: &'a What,
+    /// True if it happens exactly once, at time 0.
+    pub is_first: bool,
+    pub is_permanent: bool,
+}
+
+impl What {
+    /// [`Self::Deploy`] without any setting.
+    #[must_use]
+    pub fn deploy() -> Self {
+        lists::parse("", "Deploy()").expect("each field has a default")
+    }
+
+    /// True if it is [`Self::Deploy`], or needs that.
+    #[must_use]
+    pub fn is_of_deployment(&self) -> bool {
+        self.asks_for() == [Capability::Deployment]
+    }
+}
+
+/// Checks that the faults of a deployment have exactly one `Deploy`.
+pub(crate) fn check(problems: &mut Problems, faults: &[Timed<'_>]) {
+    let deploy = faults.iter().position(|fault| matches!(fault.what, What::Deploy { .. }));
+    for (n, fault) in faults.iter().enumerate().filter(|(_, fault)| fault.what.is_of_deployment()) {
+        let (path, kind) = (Path::new().field("faults").item(n).field("what"), fault.what.kind());
+        if matches!(fault.what, What::Deploy { .. }) {
+            problems.require(deploy == Some(n), &path, "a second Deploy", "one for the whole run");
+            let expected = "`when: At(\"0s\")` without `every` and `chance_ppm`; `stagger` delays the starts";
+            problems.require(fault.is_first, &path, "a Deploy that may come later, or not at all", expected);
+        }
+        let instead = if matches!(fault.what, What::Restart(_)) { "`Kill(..)` with `lasts`, or " } else { "" };
+        let expected = format!("{instead}also the fault (when: At(\"0s\"), what: Deploy()), which starts handles");
+        problems.require(deploy.is_some(), &path, format!("a fault of the kind {kind} among bare nodes"), expected);
+        problems.require(!fault.is_permanent, &path, format!("a permanent fault of the kind {kind}"), "one that ends");
+    }
+}
