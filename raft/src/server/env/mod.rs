@@ -13,9 +13,11 @@ use std::future::Future;
 use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use super::files::PeersPlace;
 use super::network::Role;
 use crate::process::{DiskError, DiskOp, DiskReply};
 use crate::store::log_store::{LogOp, LogReply};
@@ -132,6 +134,12 @@ pub trait Env: Clone + Send + Sync + 'static {
     /// The reason why a snapshot store cannot be used, if there is one. The driver asks after a disk operation has failed, and then
     /// halts the node. Must not wait.
     fn snapshot_store_failure(&self) -> Option<String> {
+        None
+    }
+
+    /// A simulator's file `peers`.
+    #[doc(hidden)]
+    fn peers_place(&self) -> Option<Arc<dyn PeersPlace>> {
         None
     }
 

@@ -88,7 +88,8 @@ impl<M: Replicated> Builder<M> {
         settings.check()?;
         let hooks = Hooks::of::<M>(&machine);
         let machine = wrappers.into_iter().fold(AnyMachine::new(machine), |machine, wrap| wrap(machine));
-        start(env, boot, settings, None, hooks, launcher(machine, Some(tap))).await.map(Untyped::typed)
+        let file = env.peers_place().map(PeersFile::at).transpose().map_err(BuildError::Folder)?;
+        start(env, boot, settings, file, hooks, launcher(machine, Some(tap))).await.map(Untyped::typed)
     }
 }
 

@@ -17,7 +17,6 @@ use crate::server::connecting::bond::are_kin;
 use crate::server::connecting::probe::{self, Question};
 use crate::server::env::Env;
 use crate::server::files::PeersFile;
-use crate::server::native::work_thread::WorkThread;
 use crate::status::{Breaker, Status};
 use crate::types::NodeId;
 
@@ -113,12 +112,11 @@ impl Upkeep {
     }
 }
 
-/// Keeps the file `peers` up to date, and takes over an operator's edits. It has its own thread, because the disk may stall.
+/// Keeps the file `peers` up to date, and takes over an operator's edits.
 async fn keep_file<E: Env>(inner: &Inner<E>, file: Option<PeersFile>) {
-    let (Some(mut file), thread) = (file, WorkThread::default()) else { return };
+    let Some(mut file) = file else { return };
     while inner.hub.until(|view| view.is_running.then_some(())).await.is_ok() {
-        let status = inner.status();
-        let Some((edited, back)) = thread.run(move || (file.exchange(&status), file)).await else { return };
+        let Ok((edited, back)) = file.begin_exchange(inner.status()).await else { return };
         match edited {
             Ok(edited) => edited.iter().for_each(|(node, address)| inner.hear_address(*node, address)),
             Err(why) => tracing::warn!(target: "squall", node = inner.id.0, "{why}"),

@@ -7,13 +7,16 @@ use std::{fmt, io};
 use squall_raft::node::duration_ns;
 use squall_raft::process::DiskOp;
 use squall_raft::server::env::Env;
-use squall_raft::types::{LocalTime, NodeId};
+use squall_raft::server::files::PeersPlace;
+use squall_raft::server::stores::{LogOp, LogReply};
+use squall_raft::types::{ClusterId, LocalTime, NodeId};
 
-use super::disk::Folder;
+use super::disk::{Folder, OwnStores};
 use super::sockets::Listener;
 use super::stream::Stream;
 use super::tasks::Task;
 use super::{DiskResult, Draw, Host, MS, Own, Queued};
+use crate::disk::annex::Mounted;
 use crate::entropy::v1::below;
 
 /// One of so many pieces of work waits for its thread. Each wait costs an event of the world.
@@ -40,7 +43,12 @@ struct View {
 
 impl Sim {
     pub(super) fn new(host: Arc<Host>) -> Self {
-        Self(Arc::new(View { host, folder: Arc::default(), is_beside: false, apply_time_ns: (0, 0) }))
+        Self(Arc::new(View {
+            folder: Folder::new(Arc::clone(&host), Mounted::default()).into(),
+            host,
+            is_beside: false,
+            apply_time_ns: (0, 0),
+        }))
     }
 
     fn with(mut self, change: impl FnOnce(&mut View)) -> Self {
@@ -52,6 +60,18 @@ impl Sim {
     #[must_use]
     pub fn with_apply_time(self, range_ns: (u64, u64)) -> Self {
         self.with(|view| view.apply_time_ns = range_ns)
+    }
+
+    /// The environment for one start of a member, whose end releases the folder.
+    ///
+    /// # Errors
+    /// If a restored folder cannot be moved into the stores.
+    pub async fn open(&self, annex: Mounted, own: OwnStores) -> io::Result<Self> {
+        let folder = Folder::new(Arc::clone(&self.0.host), annex);
+        if own.log || own.snapshots {
+            folder.open_stores(own).await?;
+        }
+        Ok(self.clone().with(|view| view.folder = folder.into()))
     }
 
     /// The machine, as a node of the world.
@@ -130,12 +150,32 @@ impl Env for Sim {
         connection.remote()
     }
 
-    async fn disk(&self, op: DiskOp) -> DiskResult {
-        self.0.folder.execute(&self.0.host, op, self.0.is_beside).await
+    fn disk(&self, op: DiskOp) -> impl Future<Output = DiskResult> + Send {
+        self.0.folder.execute(op, self.0.is_beside)
     }
 
     fn disk_beside(&self) -> Option<Self> {
         Some(self.clone().with(|view| view.is_beside = true))
+    }
+
+    fn has_log_store(&self) -> bool {
+        self.0.folder.given.has_log()
+    }
+
+    fn log_store(&self, op: LogOp) -> impl Future<Output = io::Result<LogReply>> + Send {
+        self.0.folder.at_log_store(op)
+    }
+
+    fn serve_cluster(&self, cluster: ClusterId) {
+        self.0.folder.given.serve(cluster);
+    }
+
+    fn snapshot_store_failure(&self) -> Option<String> {
+        self.0.folder.given.failure()
+    }
+
+    fn peers_place(&self) -> Option<Arc<dyn PeersPlace>> {
+        Some(Arc::new(self.0.folder.store.clone()))
     }
 
     fn release(&self) {

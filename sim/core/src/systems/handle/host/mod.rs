@@ -19,7 +19,8 @@ mod sockets;
 
 mod disk;
 
-use std::collections::VecDeque;
+mod stores;
+
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -28,6 +29,7 @@ use squall_raft::types::{LocalTime, NodeId};
 use tokio::sync::oneshot;
 
 pub use self::directory::{Balancing, Directory};
+pub use self::disk::OwnStores;
 pub use self::env::Sim;
 pub use self::packet::Packet;
 use self::sockets::{Port, Sockets};
@@ -111,8 +113,8 @@ pub struct Runtime {
     executor: Executor,
     sockets: Sockets,
     disk_ops: u64,
-    /// The disk operations under way. The disk ends them in this order.
-    at_disk: VecDeque<(OpId, oneshot::Sender<DiskResult>)>,
+    /// The disk operations under way.
+    at_disk: Vec<(OpId, oneshot::Sender<DiskResult>)>,
     /// Spare memory for the outputs.
     outputs: Vec<Queued>,
 }
@@ -140,7 +142,7 @@ impl Runtime {
         Self { host, executor, sockets, disk_ops, at_disk, outputs }
     }
 
-    /// An environment that has just opened the machine's folder. Each start of a member needs a new one.
+    /// The environment of its tasks.
     #[must_use]
     pub fn env(&self) -> Sim {
         Sim::new(Arc::clone(&self.host))
@@ -159,8 +161,8 @@ impl Runtime {
 
     /// Takes the result of a disk operation.
     pub fn disk_done(&mut self, op: OpId, result: DiskResult) {
-        let (first, done) = self.at_disk.pop_front().expect("a disk ends only operations of this boot");
-        assert_eq!(first, op, "a disk ends its operations in order");
+        let at = self.at_disk.iter().position(|(begun, _)| *begun == op).expect("a disk ends only operations of this boot");
+        let (_, done) = self.at_disk.swap_remove(at);
         // The task may have ended.
         drop(done.send(result));
     }
@@ -180,7 +182,7 @@ impl Runtime {
                 Queued::Disk(what, done) => {
                     self.disk_ops += 1;
                     let op = OpId { boot: self.host.boot.number, seq: self.disk_ops };
-                    self.at_disk.push_back((op, done));
+                    self.at_disk.push((op, done));
                     out(Out::Disk { op, what });
                 }
                 Queued::Own(own) => out(Out::Own(own)),
