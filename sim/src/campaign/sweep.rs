@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 #[doc(hidden)]
 pub use squall_core::runner::cpu::{cpu_ns, process_cpu_ns};
-use squall_core::systems::key_value;
+use squall_core::systems::{handle, key_value};
 
 use super::panics;
 use super::single::{How, Judged, Ran};
@@ -204,6 +204,7 @@ impl Sweep<'_> {
     ) -> Result<(), (String, SettingsError)> {
         let (next, before) = (AtomicUsize::new(0), lock(&sums.0).ask(self.jobs.len()));
         lock(&sums.0).cannot = tested.system.support().cannot;
+        lock(&sums.0).has_handles = tested.system.has_handles();
         lock(&sums.0).listed_marks = tested.extras.iter().map(|extras| extras.marks.clone()).collect();
         let refused = Mutex::new(None);
         let work = || {
@@ -241,8 +242,13 @@ impl Sweep<'_> {
         self.search(sums, Tested::plain(subject), listener)
     }
 
+    /// Runs all jobs with the bundled state machine, on handles where a scenario says so. Then it searches for missing marks.
+    #[doc(hidden)]
+    pub fn run_bundled(&self, sums: &Sums) -> Result<(), (String, SettingsError)> {
+        self.run_and_search(sums, Tested::plain(key_value()), &())
+    }
+
     /// Runs all jobs, and then searches for missing marks.
-    #[cfg(feature = "cli")]
     pub(crate) fn run_and_search(
         &self,
         sums: &Sums,
@@ -319,6 +325,7 @@ struct Parts {
     own_marks: BTreeSet<(usize, String)>,
     /// The capabilities that the system lacks.
     cannot: Vec<Capability>,
+    has_handles: bool,
     keeps_failures: bool,
     /// Set if the sweep searches for missing marks. They are then no verdict until that search is complete.
     searches: bool,
@@ -387,7 +394,11 @@ impl Parts {
     /// The sums of a scenario with their verdict. `None` if the sums were taken already.
     fn closed(&self, at: usize, sweep: &Sweep<'_>) -> Option<Tally> {
         let (named, mut tally) = (sweep.scenarios.get(at)?, self.tallies.get(at)?.clone());
-        tally.close(&named.scenario, &[sweep.how.arena.cannot(), &self.cannot].concat());
+        let cannot = match self.has_handles && named.scenario.asks_for().contains(&Capability::Deployment) {
+            true => handle::cannot(),
+            false => [sweep.how.arena.cannot(), &self.cannot, &[Capability::Deployment]].concat(),
+        };
+        tally.close(&named.scenario, &cannot);
         let runs_min = if self.searches { SEARCHED_RUNS_MAX } else { RUNS_FOR_MARKS };
         if tally.is_rarely_available() || tally.runs >= runs_min && self.misses_mark(at, named, &tally) {
             tally.verdict = tally.verdict.map(|verdict| verdict.min(Verdict::Vacuous));

@@ -27,6 +27,9 @@ pub(super) fn conditions(Found { plan, .. }: &Found) -> Vec<Edit> {
         edit(|plan| plan.disk = CALM_DISK),
         edit(|plan| plan.clocks.clear()),
         edit(|plan| plan.priorities.clear()),
+        edit(|plan| {
+            plan.faults.iter_mut().filter(|it| matches!(it.what, What::Deploy { .. })).for_each(|it| it.what = What::deploy())
+        }),
     ];
     let engine = EngineChanges::between(&plan.engine, &calm).each().into_iter();
     edits.extend(engine.map(|change| edit(move |plan| plan.engine = change.applied_to(plan.engine))));

@@ -15,8 +15,7 @@ use squall_sim::campaign::panics;
 use squall_sim::campaign::single::How;
 use squall_sim::campaign::sweep::{Job, Named, RUNS_FOR_MARKS, Sums, Sweep};
 use squall_sim::plan::Plan;
-use squall_sim::run::subject::KvSubject;
-use squall_sim::scenario::{self, Source};
+use squall_sim::scenario::{self, Capability, Source};
 
 /// The seeds that always run. `SQUALL_NIGHTLY` runs more of them.
 const FIXED: Range<u64> = 100..102;
@@ -80,8 +79,7 @@ fn run(source: &Source, seeds: &Seeds) -> Result<(), Failed> {
     let stop = AtomicBool::new(false);
     let sweep = Sweep { scenarios: std::slice::from_ref(&named), jobs: &jobs, workers: 1, how: How::default(), stop: &stop };
     let sums = Sums::new(sweep.scenarios).keeping_failures();
-    let ended = sweep.run_into(&sums, &KvSubject, &()).and_then(|()| sweep.search_marks(&sums, &KvSubject, &()));
-    ended.map_err(|(name, error)| format!("{name}: {error}"))?;
+    sweep.run_bundled(&sums).map_err(|(name, error)| format!("{name}: {error}"))?;
     let report = sums.take(&sweep);
     if let Some((job, said)) = report.panicked.first() {
         return Err(format!("seed {}: {said}", job.seed).into());
@@ -104,6 +102,10 @@ fn run(source: &Source, seeds: &Seeds) -> Result<(), Failed> {
     }
     if tally.is_rarely_available() {
         return Err(format!("vacuous: {} of {} runs were unavailable", tally.unavailable, tally.runs).into());
+    }
+    // The events of handles do not show what clients ask, and their faults begin before any client is served.
+    if named.scenario.asks_for().contains(&Capability::Deployment) {
+        return if tally.runs > 0 && tally.operations == 0 { Err("vacuous: no operation was completed".into()) } else { Ok(()) };
     }
     for seed in seeds.fixed.clone() {
         let again = format!("cargo run --release -- run {} --seed {seed}", named.name);

@@ -232,6 +232,9 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             self.arena.set_clock_offset(NodeId(node), clock.offset.0, &mut both);
             self.arena.set_clock_rate(NodeId(node), clock.rate_ppm, &mut both);
         }
+        if S::HAS_OUTSIDE {
+            self.arena.start(NodeId(self.plan.nodes + 1), &mut both);
+        }
         for node in 1..=self.plan.nodes {
             self.start_node(node, observer);
         }

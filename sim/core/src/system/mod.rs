@@ -123,6 +123,12 @@ pub trait System: Clone + Send + 'static {
     /// Its own part of a run.
     type Hooks: Hooks<Self>;
 
+    /// True if one more node follows those of the plan. It hosts clients, and no fault targets it.
+    const HAS_OUTSIDE: bool = false;
+
+    /// False if a process cannot be cloned. A branch of a run then repeats its past.
+    const CLONES: bool = true;
+
     /// Prepares a run.
     ///
     /// # Errors

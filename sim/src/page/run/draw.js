@@ -54,7 +54,7 @@ function draw(run, view) {
   };
 
   const clientTop = (id) => TOP + run.nodes * lane + run.clients.indexOf(id) * client;
-  for (let node = 1; node <= run.nodes; node++) text(`n${node}`, 16, y(node), ink);
+  for (let node = 1; node <= run.nodes; node++) text(node > run.machines ? "out" : `n${node}`, 16, y(node), ink);
   if (client > 10) run.clients.forEach((id) => text(`c${id}`, 16, clientTop(id) + client / 2, faint));
   if (curve) text("chance", 16, height - curve / 2, faint);
   pen.rect(LEFT, 0, width, height);

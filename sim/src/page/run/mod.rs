@@ -43,7 +43,8 @@ pub(crate) fn html(
     let data = json!({
         "title": title,
         "message": Vec::from_iter(probe.failure.iter().flat_map(|failure| failure.message.lines()).map(|line| cut(line, 600))),
-        "nodes": plan.nodes,
+        "nodes": entries.iter().map(|it| if let Kind::Sent { to, .. } = it.kind { to.max(it.node) } else { it.node }).fold(plan.nodes, u64::max),
+        "machines": plan.nodes,
         "skipped": skipped,
         "before": Vec::from_iter(before.iter().map(|(node, what)| (node, kind(*what)))),
         "events": Vec::from_iter(entries.iter().map(event)),

@@ -150,7 +150,6 @@ impl<S: System> Lane<S> {
         matches!(self.state, State::Asking(_))
     }
 
-    #[cfg(feature = "harness")]
     pub(super) const fn is_finished(&self) -> bool {
         matches!(self.state, State::Finished)
     }

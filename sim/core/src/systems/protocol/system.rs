@@ -132,7 +132,7 @@ impl System for OwnProtocol {
         ignored.extend(
             plan.engine.changed().into_iter().filter(|name| *name != "election_timeout" && !self.claims.settings.contains(name)),
         );
-        ignored.extend((self.claims.is_raft && demands::end_partial_faults(&mut plan)).then_some("permanent"));
+        ignored.extend((self.claims.is_raft && crate::systems::raft::end_partial_faults(&mut plan)).then_some("permanent"));
         let (ids, plan) = (Arc::<[u64]>::from(self.claims.ids.draw(plan.seed, plan.nodes)), Arc::new(plan));
         let config = |me| Config { protocol: self.clone(), me, ids: Arc::clone(&ids), plan: Arc::clone(&plan) };
         let nodes = (1..).map(NodeId).zip(ids.iter().copied().map(config)).collect();

@@ -17,7 +17,7 @@ mod audits;
 mod caller;
 #[cfg(test)]
 mod causes_tests;
-mod checks;
+pub(super) mod checks;
 mod databases;
 mod drills;
 mod history;
@@ -32,7 +32,7 @@ pub(crate) mod operator;
 pub mod settings;
 mod starts;
 pub mod subject;
-mod survey;
+pub(super) mod survey;
 mod view;
 pub(crate) mod words;
 
@@ -52,7 +52,6 @@ use crate::run::clients::all::Clients;
 use crate::run::options::How;
 use crate::run::settings::SettingsError;
 use crate::run::{Options, Run};
-use crate::runner::system::AnySystem;
 use crate::system::{Abilities, InArena, Setup, Survey, System, WrongAnswer, words_of};
 use crate::world::{Observer, World};
 
@@ -133,13 +132,6 @@ impl<S: Subject> System for S {
     }
 
     fn survey(plan: &Plan) -> Survey<Self::Process> {
-        survey::of(plan)
+        survey::of(plan, |observation| Some(observation))
     }
-}
-
-/// The engine with the bundled key-value store.
-#[must_use]
-#[inline(never)] // Otherwise each caller would compile the runs again, at its own level of optimisation.
-pub fn key_value() -> &'static dyn AnySystem {
-    &subject::KvSubject
 }

@@ -1,0 +1,112 @@
+//! The table of the calls that are drawn. A test compares it with the public methods of `Raft` and `ClusterClient`.
+//!
+//! A new row needs an arm in [`super::making`], and its promise a rule in [`super::checks`].
+
+/// The promise of a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Promise {
+    Command,
+    /// A read that has every command that was answered before.
+    Fresh,
+    /// A read that has the entry with an index.
+    AtLeast,
+    /// A read of any state.
+    Local,
+    Barrier,
+    VerifyLeader,
+    WaitForLeader,
+    WaitApplied,
+    Status,
+    Members,
+    HandOver,
+    Campaign,
+    Snapshot,
+    Backup,
+}
+
+/// A row of the table.
+#[derive(Debug)]
+pub struct Row {
+    pub method: Method,
+    pub name: &'static str,
+    pub promise: Promise,
+    pub weight: u64,
+}
+
+macro_rules! methods {
+    ($($method:ident = $name:literal, $promise:ident, $weight:literal;)*) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        pub enum Method {
+            $($method,)*
+        }
+
+        pub static ROWS: &[Row] = &[$(Row { method: Method::$method, name: $name, promise: Promise::$promise, weight: $weight },)*];
+    };
+}
+
+methods! {
+    Apply = "Raft::apply", Command, 12;
+    Read = "Raft::read", Fresh, 6;
+    ReadLease = "Raft::read_with(Lease)", Fresh, 8;
+    ReadAtLeast = "Raft::read_with(AtLeast)", AtLeast, 4;
+    ReadLocal = "Raft::read_with(Local)", Local, 2;
+    Barrier = "Raft::barrier", Barrier, 4;
+    VerifyLeader = "Raft::verify_leader", VerifyLeader, 6;
+    WaitForLeader = "Raft::wait_for_leader", WaitForLeader, 2;
+    WaitApplied = "Raft::wait_applied", WaitApplied, 3;
+    Status = "Raft::status", Status, 2;
+    Members = "Raft::members", Members, 1;
+    HandOver = "Raft::hand_over", HandOver, 1;
+    HandOverTo = "Raft::hand_over_to", HandOver, 1;
+    Campaign = "Raft::campaign", Campaign, 1;
+    Snapshot = "Raft::snapshot", Snapshot, 2;
+
+    ClientApply = "ClusterClient::apply", Command, 3;
+    Command = "ClusterClient::command", Command, 1;
+    CommandAt = "ClusterClient::command_at", Command, 1;
+    ClientRead = "ClusterClient::read", Fresh, 2;
+    Query = "ClusterClient::query", Fresh, 2;
+    QueryAt = "ClusterClient::query_at", Fresh, 2;
+    ClientReadAtLeast = "ClusterClient::read_at_least", AtLeast, 1;
+    QueryAtLeast = "ClusterClient::query_at_least", AtLeast, 1;
+    ClientReadLocal = "ClusterClient::read_local", Local, 1;
+    LocalQuery = "ClusterClient::local_query", Local, 1;
+    ClientBarrier = "ClusterClient::barrier", Barrier, 2;
+    ClientVerifyLeader = "ClusterClient::verify_leader", VerifyLeader, 2;
+    ClientWaitApplied = "ClusterClient::wait_applied", WaitApplied, 2;
+    ClientStatus = "ClusterClient::status", Status, 1;
+    Statuses = "ClusterClient::statuses", Status, 1;
+    StatusesAt = "ClusterClient::statuses_at", Status, 1;
+    Leader = "ClusterClient::leader", Status, 1;
+    Troubles = "ClusterClient::troubles", Status, 1;
+    ClientMembers = "ClusterClient::members", Members, 2;
+    ClientHandOver = "ClusterClient::hand_over", HandOver, 1;
+    ClientHandOverTo = "ClusterClient::hand_over_to", HandOver, 1;
+    ClientCampaign = "ClusterClient::campaign", Campaign, 1;
+    ClientSnapshot = "ClusterClient::snapshot", Snapshot, 1;
+    Backup = "ClusterClient::backup", Backup, 3;
+}
+
+impl Method {
+    pub fn row(self) -> &'static Row {
+        &ROWS[self as usize]
+    }
+
+    pub const fn names_member(self) -> bool {
+        matches!(
+            self,
+            Self::HandOverTo | Self::ClientHandOverTo | Self::ClientStatus | Self::ClientCampaign | Self::ClientSnapshot
+        )
+    }
+
+    /// Returns whether it is a method of `Raft`.
+    pub const fn is_of_handle(self) -> bool {
+        (self as usize) < Self::ClientApply as usize
+    }
+}
+
+impl Promise {
+    pub const fn is_read(self) -> bool {
+        matches!(self, Self::Fresh | Self::AtLeast | Self::Local)
+    }
+}
