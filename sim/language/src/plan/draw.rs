@@ -193,7 +193,7 @@ pub fn stems(faults: &[scenario::Fault]) -> Vec<String> {
     let mut counts: BTreeMap<String, u64> = BTreeMap::new();
     let stem = |fault: &scenario::Fault| {
         let mut fold = Fold::new();
-        fold.bytes(ron::to_string(fault).unwrap_or_default().as_bytes());
+        fold.bytes(ron::to_string(fault as &dyn crate::erased::Serialize).unwrap_or_default().as_bytes());
         let name = format!("{}-{:04x}", fault.what.kind(), fold.value() & 0xffff);
         let count = counts.entry(name.clone()).or_default();
         *count += 1;

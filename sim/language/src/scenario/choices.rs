@@ -15,6 +15,7 @@ use super::error::{ScenarioError, without_bom};
 use super::nanos::Nanos;
 use super::text::{Kind, Text, Token, blank};
 use super::{general, lists};
+use crate::erased::Erased;
 
 /// The name of a set in files.
 const NAME: &str = "OneOf";
@@ -172,7 +173,7 @@ impl Choices {
             let picked = parsed(&picked)?;
             let read = parsed(&self.with_ranges("").ok()?)?;
             let now = serde_json::to_value(scenario).ok()?;
-            serde_json::from_value(changed(now, &read, &picked)).ok()
+            serde_json::from_value(changed(now, &read, &picked)).ok().map(|Erased(scenario)| scenario)
         };
         settled().expect("every value of every set was tried when the file was read")
     }
