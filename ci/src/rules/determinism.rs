@@ -63,6 +63,12 @@ pub type Edge = (&'static str, &'static [Ban], &'static str);
 /// All exceptions. The list should shrink, and each entry must still be needed.
 pub const EDGES: &[Edge] = &[
     ("raft/services/src/mutants.rs", &[Ban::Outside], "the variable that names a planted bug, in builds for tests only"),
+    ("sim/core/src/systems/application/value/write.rs", &[Ban::Floats], "a user's floats become texts, without arithmetic"),
+    (
+        "sim/core/src/systems/application/value/read.rs",
+        &[Ban::Floats, Ban::Threads],
+        "those texts become floats again; errors that serde drops are collected, during one call",
+    ),
     (
         "sim/core/src/systems/protocol/tasks.rs",
         &[Ban::Threads],

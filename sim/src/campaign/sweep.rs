@@ -12,6 +12,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 pub use squall_core::runner::cpu::{cpu_ns, process_cpu_ns};
 use squall_core::systems::{handle, key_value};
 
+use squall_core::runner::single::Answers;
+
 use super::panics;
 use super::single::{How, Judged, Ran};
 use super::system::AnySystem;
@@ -323,6 +325,7 @@ struct Parts {
     listed_marks: Vec<Vec<String>>,
     /// The marks of a user's system that were reached, each behind its scenario.
     own_marks: BTreeSet<(usize, String)>,
+    answers: Answers,
     /// The capabilities that the system lacks.
     cannot: Vec<Capability>,
     has_handles: bool,
@@ -367,6 +370,12 @@ impl Sums {
     pub(crate) fn missed_own_marks(&self) -> Vec<Vec<String>> {
         let parts = lock(&self.0);
         (0..parts.tallies.len()).map(|at| parts.missed_own_marks(at)).collect()
+    }
+
+    /// The kinds of answers that a user's operations have got.
+    #[cfg(feature = "cli")]
+    pub(crate) fn answers(&self) -> Answers {
+        lock(&self.0).answers.clone()
     }
 
     /// Takes the sums so far. Runs of this sweep that end later are not counted.
@@ -426,11 +435,15 @@ impl Parts {
         listed.filter(|mark| has_enough_runs && !self.own_marks.contains(&(at, mark.clone()))).collect()
     }
 
-    fn add(&mut self, i: usize, job: &Job, Ran { judged, tried, own_marks, .. }: Ran, cpu_ns: u64) {
+    fn add(&mut self, i: usize, job: &Job, Ran { judged, tried, own_marks, answers, .. }: Ran, cpu_ns: u64) {
         // The sums were taken already.
         let Some(tally) = self.tallies.get_mut(job.scenario) else { return };
         self.ended += 1;
         self.own_marks.extend(own_marks.into_iter().map(|mark| (job.scenario, mark)));
+        for (operation, kinds) in answers {
+            let sums = self.answers.entry(operation).or_default();
+            kinds.into_iter().for_each(|(kind, count)| *sums.entry(kind).or_default() += count);
+        }
         tally.add(&judged, cpu_ns);
         tally.add_faults(&self.stems[job.scenario], &judged, &tried);
         if let Some(failure) = judged.failure.clone().filter(|_| self.keeps_failures) {

@@ -5,6 +5,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use squall_core::runner::single::Answers;
+
 use super::output::{CheckersJson, traffic};
 use super::program::program;
 use super::shown;
@@ -243,6 +245,20 @@ pub(crate) fn vacuous(scenarios: &[Named], report: &Report, missed: &[Vec<String
         }
     }
     out
+}
+
+/// The kinds of answers of each of a user's operations, the most frequent first.
+pub(super) fn answers(answers: &Answers) -> String {
+    let mut text = String::from(if answers.is_empty() { "" } else { "answers:\n" });
+    for (operation, kinds) in answers {
+        let mut counted = Vec::new();
+        for (kind, count) in kinds {
+            counted.insert(counted.partition_point(|(more, _)| *more >= count), (count, kind));
+        }
+        let kinds = Vec::from_iter(counted.iter().map(|(count, kind)| format!("{kind} {count}")));
+        text += &format!("  {operation}: {}\n", kinds.join(", "));
+    }
+    text
 }
 
 /// The speed of a campaign.

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use squall_core::systems::application::{self, Rules};
+use squall_core::systems::application::{self, Rules, Value};
 pub use squall_core::systems::application::{Draw, Testable};
 use squall_raft::Machine;
 use squall_raft::server::handle::Replicated;
@@ -36,7 +36,7 @@ const DEFAULT_SCENARIOS: [&str; 3] = ["leader-crash", "lossy-network", "snapshot
 /// # impl squall_raft::Machine for Counter {
 /// #     type Command = u64;
 /// #     type Answer = u64;
-/// #     fn apply(&mut self, add: u64, _: &squall_raft::Applying) -> u64 { self.0 += add; self.0 }
+/// #     fn apply(&mut self, add: u64, _: &squall_raft::Applying) -> u64 { self.0 = self.0.wrapping_add(add); self.0 }
 /// # }
 /// fn main() -> std::process::ExitCode {
 ///     squall_sim::Storm::<Counter>::new().bundled(["leader-crash", "blackout"]).main()
@@ -56,9 +56,11 @@ impl<M: Machine> Default for Storm<M> {
 }
 
 impl<M: Machine> Storm<M> {
-    /// A storm whose operations are the variants of [`Machine::Command`]. Their fields are [drawn](Draw::any) from the seed.
+    /// A storm whose operations are the variants of [`Machine::Command`]. Their fields are drawn from the seed, or taken from
+    /// earlier answers. Some seeds draw extreme values.
     pub fn new() -> Self {
-        let rules = Rules::new(Box::new(|_| Ok(Default::default())), false);
+        let mut rules = Rules::<M>::new(Box::new(|_| Ok(Default::default())), false);
+        rules.state = Some(|state| Value::of(state).to_string());
         Self { name: <M as Replicated>::Inner::name().to_owned(), bundled: None, rules }
     }
 }
@@ -90,13 +92,26 @@ impl<M: Testable> Storm<M> {
 
     /// Adds an operation, or replaces the one with this name. `draw` must take all its randomness from its argument.
     pub fn operation(mut self, name: &str, draw: impl Fn(&mut Draw) -> M::Command + Send + Sync + 'static) -> Self {
-        self.rules.operations.insert(name.to_owned(), Some(Box::new(draw)));
+        self.rules.commands.given.insert(name.to_owned(), Some(Box::new(draw)));
         self
     }
 
     /// Leaves an operation out.
     pub fn without(mut self, name: &str) -> Self {
-        self.rules.operations.insert(name.to_owned(), None);
+        self.rules.commands.given.insert(name.to_owned(), None);
+        self
+    }
+
+    /// Shows a value of a type that serde cannot describe, such as a text with a syntax, or a whole command that holds one.
+    /// Commands then get this value and similar ones.
+    pub fn example(mut self, value: impl serde::Serialize) -> Self {
+        self.rules.commands.values.examples.push(Value::of(&value));
+        self
+    }
+
+    /// Draws only the small values of [`Draw::any`], for a state machine whose callers never send others.
+    pub fn small_values(mut self) -> Self {
+        self.rules.commands.values.are_small = true;
         self
     }
 

@@ -112,6 +112,22 @@ pub(super) fn clients(best: &Found) -> Vec<Edit> {
     edits
 }
 
+/// Drops the first choice of a user's command that refers to answers, as in `Ack($Take.id) spending own else Take`.
+pub(super) fn choices(best: &Found) -> Vec<Edit> {
+    let mut edits = Vec::new();
+    for (client, its) in best.plan.clients.iter().enumerate() {
+        for (at, operation) in its.operations.iter().enumerate() {
+            if let Op::Put(value) = &operation.op
+                && let Some((_, rest)) = value.tag().split_once(" else ").filter(|(first, _)| first.contains('$'))
+            {
+                let op = Op::Put(Value::sized(rest, 0));
+                edits.push(edit(move |plan| plan.clients[client].operations[at].op = op.clone()));
+            }
+        }
+    }
+    edits
+}
+
 /// Gives the numbers of faults few digits, and replaces their ranges by single values.
 pub(super) fn numbers(best: &Found) -> Vec<Edit> {
     (1..=3).flat_map(|digits| each_struck(best, move |fault, _| fault.what.visit(&mut Rounding { digits }))).collect()

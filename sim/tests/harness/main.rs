@@ -1,5 +1,6 @@
 //! The test target of a user, as a user meets it. This program starts itself as that target, in a folder of its own.
 
+mod drawing;
 mod protocols;
 mod raw_node;
 mod systems;
@@ -113,7 +114,6 @@ fn mistakes_in_the_code_are_named_as_the_users() {
         has(&fails(mistake), &["brief seed 1: nondeterminism", "look at Sum: it must use no clock", "applies"]);
     }
     has(&package.run(("plain", "unsaved"), "squall run snapshots/any --seed 1", 10), &["look at Sum", "#[serde(skip)]"]);
-    has(&package.run(("json", ""), "", 2), &["Json: the operation Command cannot be drawn", ".operation("]);
     has(&package.run(("misspelt", ""), "", 2), &["found `without(\"Rest\")`, expected one of Add, Reset, Get"]);
 }
 
@@ -252,7 +252,7 @@ fn decoded<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> T {
 }
 
 macro_rules! trials {
-    ($($test:ident),* $(,)?) => {
+    ($($test:path),* $(,)?) => {
         vec![$(Trial::test(stringify!($test), || {
             $test();
             Ok(())
@@ -267,6 +267,11 @@ fn main() -> ExitCode {
     let trials = trials![
         a_failure_is_recorded_replayed_and_a_regression_test_from_then_on,
         a_model_judges_the_answers,
+        drawing::most_receipts_are_valid_in_each_form,
+        drawing::a_record_with_a_stale_receipt_shrinks_and_replays,
+        drawing::types_that_serde_does_not_describe_are_drawn,
+        drawing::plain_bugs_are_found,
+        drawing::the_order_of_a_hash_map_counts_only_if_it_decides,
         a_sound_state_machine_passes_under_faults,
         mistakes_in_the_code_are_named_as_the_users,
         an_endless_loop_is_named_as_the_users,

@@ -42,6 +42,8 @@ pub use self::backup::{Backup, RestoreFailure, Restored, restore};
 #[doc(hidden)]
 pub use self::backup::{restore_into, revive_record};
 pub use self::builder::{BuildError, Builder};
+#[doc(hidden)]
+pub use self::encoding::sorting::{is_hashed, sort_hashed};
 pub use self::events::{Event, Leadership, Leaderships, Observer, Overflow};
 pub use self::machine::{Machine, Raw, Replicated};
 pub use self::reading::Consistency;

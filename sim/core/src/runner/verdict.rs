@@ -153,7 +153,7 @@ pub fn against(expect: &Expect, did: Did<'_>) -> Option<Failure> {
 }
 
 /// As [`against`], for a run with a violation. Also returns the cause of the failure.
-pub(super) fn of_violation(expect: &Expect, Caught { violation, cause }: &Caught) -> Option<(Failure, Cause)> {
+pub(crate) fn of_violation(expect: &Expect, Caught { violation, cause }: &Caught) -> Option<(Failure, Cause)> {
     let failure = against(expect, Did::Violated(violation))?;
     let cause = match failure.property == cause.property {
         true => cause.clone(),

@@ -11,6 +11,7 @@ mod hash;
 mod input;
 mod read;
 pub(super) mod rescue;
+pub(super) mod sorting;
 #[cfg(test)]
 mod tests;
 mod walk;

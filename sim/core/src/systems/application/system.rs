@@ -3,7 +3,7 @@
 //! Not here: the user's types ([`super::typed`]), and the choice of commands ([`super::operations`]).
 
 use std::borrow::Cow;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 use squall_checkers::history::Outcome;
@@ -14,7 +14,10 @@ use squall_raft::applier::erased::AnyMachine;
 use super::database::Database;
 use super::operations::{self, Operations};
 use super::replica::Replica;
-use super::typed::Code;
+use super::reuse::{Links, Memory, study};
+use super::review::{Review, Step};
+use super::typed::{Code, place};
+use super::value::Value;
 use crate::disk::Volume;
 use crate::extras::ScenarioExtras;
 use crate::plan::{Client, Operation, Plan};
@@ -32,19 +35,23 @@ use crate::systems::guard::Guard;
 
 /// The user's code as a system. An error says why its operations cannot be drawn.
 pub fn system(name: &str, code: Arc<dyn Code>) -> Result<Box<dyn AnySystem>, String> {
-    Ok(Box::new(OwnSystem { name: name.to_owned(), operations: Operations::of(&*code)?, code }))
+    squall_raft::server::handle::sort_hashed();
+    let operations = Operations::of(code.commands(), &|command| Ok(code.encode(command)?.1))?;
+    Ok(Box::new(OwnSystem { name: name.to_owned(), operations, code, links: OnceLock::new() }))
 }
 
 struct OwnSystem {
     name: String,
     code: Arc<dyn Code>,
     operations: Operations,
+    /// Only new plans need them.
+    links: OnceLock<Links>,
 }
 
 impl OwnSystem {
     /// A subject for the runs of one seed.
     pub fn subject(&self) -> OwnSubject {
-        OwnSubject { code: Arc::clone(&self.code), guard: Guard::new(&self.name) }
+        OwnSubject { code: Arc::clone(&self.code), guard: Guard::new(&self.name), memory: Arc::default() }
     }
 }
 
@@ -59,18 +66,20 @@ impl AnySystem for OwnSystem {
         plan.engine.cluster_clients = false;
         plan.engine.database = self.code.has_files();
         if named.scenario.script().is_none() {
-            self.operations.fill(&mut plan, &extras.weights, &*self.code, &Guard::new(&self.name));
+            let links = self.links.get_or_init(|| study(&self.operations, &self.code));
+            self.operations.fill(&mut plan, &extras.weights, self.code.commands(), links, &Guard::new(&self.name));
         }
         plan
     }
 
     fn admit(&self, clients: &[Client], path: &Path) -> Result<(), Invalid> {
-        operations::admit(clients, path, &*self.code, &self.name)
+        operations::admit(clients, path, &|command| Ok(self.code.encode(command)?.1), &self.name)
     }
 
     fn judge(&self, plan: Arc<Plan>, how: How, _: &dyn Fn(&Ran)) -> Result<Ran, SettingsError> {
         let subject = self.subject();
-        let mut ran = Arc::clone(&subject.guard).judge(plan, subject, how)?;
+        let mut ran = subject.guard.judge(plan, subject.clone(), how)?;
+        Review::of(&*self.code, &subject.guard).amend(&mut ran, how);
         // The engine does not have this failure with a sound state machine. The user's invariants are judged with the history.
         let differs =
             ran.cause.as_ref().is_some_and(|cause| cause.property == Property::StateMachineSafety && !cause.is_in_history());
@@ -88,7 +97,10 @@ impl AnySystem for OwnSystem {
         steering: Option<Steering>,
         follower: Follower,
     ) -> Result<Followed, SettingsError> {
-        self.subject().follow(plan, how, steering, follower)
+        let subject = self.subject();
+        let mut followed = subject.follow(plan, how, steering, follower)?;
+        followed.iter_mut().for_each(|(probe, _)| Review::of(&*self.code, &subject.guard).amend_probe(probe));
+        Ok(followed)
     }
 
     fn walk(&self, plan: &Arc<Plan>, how: How, part: Part, told: &mut dyn FnMut(u64, &Walk)) -> Result<Walk, SettingsError> {
@@ -101,6 +113,7 @@ impl AnySystem for OwnSystem {
 pub(super) struct OwnSubject {
     code: Arc<dyn Code>,
     guard: Arc<Guard>,
+    memory: Arc<Mutex<Memory>>,
 }
 
 impl Subject for OwnSubject {
@@ -126,14 +139,19 @@ impl Subject for OwnSubject {
     }
 
     fn ask(&self, operation: &Operation, _: Option<&Bytes>) -> Ask<(String, bool)> {
-        let command = operations::command(operation);
+        let is_command = |command: &str| self.code.commands().is_command(command);
+        let command = &self.memory.lock().expect("no panic").resolve(0, operations::command(operation), &is_command);
         let encode = || self.code.encode(command).unwrap_or_else(|why| panic!("{command} cannot be read back from RON: {why}"));
         let (bytes, is_query) = self.guard.call("while a command is encoded and tried as a query", encode);
         Ask { input: (command.to_owned(), is_query), bytes, is_query }
     }
 
-    fn answer(&self, (_, is_query): &(String, bool), bytes: &Bytes) -> Option<String> {
-        Some(self.guard.call("while an answer is decoded", || self.code.decode(bytes.clone(), *is_query)))
+    fn answer(&self, (command, is_query): &(String, bool), bytes: &Bytes) -> Option<String> {
+        let answer = self.guard.call("while an answer is decoded", || self.code.decode(bytes.clone(), *is_query));
+        if let (Ok(command), Ok(answer)) = (Value::parse(command), Value::parse(&answer)) {
+            self.memory.lock().expect("no panic").note(0, &command, &answer);
+        }
+        Some(answer)
     }
 
     fn seen(&self, _: &(String, bool), _: &String) -> Option<Option<Bytes>> {
@@ -141,6 +159,7 @@ impl Subject for OwnSubject {
     }
 
     fn log_judge(&self) -> Option<&dyn LogJudge<Texts>> {
+        *self.memory.lock().expect("no panic") = Memory::default();
         Some(self)
     }
 }
@@ -149,6 +168,12 @@ impl LogJudge<Texts> for OwnSubject {
     fn judge(&self, log: &[Placed<'_, Texts>]) -> Result<(), Wrong> {
         const WHAT: &str = "in its model, a check, an invariant or a mark";
         let mut reference = self.guard.call(WHAT, || self.code.fresh());
+        let step = |Placed { index, is_read, operation }: &Placed<'_, Texts>| {
+            let (command, entry) = (operation.input.0.clone(), (!is_read).then(|| place(squall_raft::types::LogIndex(*index))));
+            let answer = if let Outcome::Ok(answer) = &operation.outcome { answer.clone() } else { String::new() };
+            Some(Step { entry, bytes: self.code.encode(&command).ok()?.0, command, answer })
+        };
+        self.guard.keep_log(log.iter().filter_map(step).collect());
         let marks = &mut *self.guard.marks();
         for (at, Placed { index, is_read, operation }) in log.iter().enumerate() {
             let (command, entry) = (&operation.input.0, (!is_read).then_some(*index));

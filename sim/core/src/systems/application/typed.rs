@@ -1,6 +1,6 @@
 //! The user's code behind a trait without type parameters. Commands and answers cross this border as RON texts or as bytes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use serde::Serialize;
@@ -11,16 +11,13 @@ use squall_raft::server::handle::Replicated;
 use squall_raft::types::{LogIndex, Term};
 use squall_raft::{Applying, StateMachine};
 
-use super::draw::Draw;
+use super::commands::{Commands, Drawn};
+use super::value;
 use crate::disk::Volume;
-use crate::plan::text::line;
 use crate::runner::panics;
 
-/// The name of the only operation of a command that is no enum.
-const COMMAND: &str = "Command";
-
 /// The text for a query that the state machine does not answer in the present state.
-const NO_ANSWER: &str = "no answer";
+pub(super) const NO_ANSWER: &str = "no answer";
 
 /// A state machine whose commands and answers can be written as text. Each [`Machine`](squall_raft::Machine) is one.
 pub trait Testable: Replicated<Command: Serialize + DeserializeOwned, Answer: Serialize> {}
@@ -30,7 +27,6 @@ impl<M: Replicated<Command: Serialize + DeserializeOwned, Answer: Serialize>> Te
 type Open<M> = Box<dyn Fn(Volume) -> Result<<M as Replicated>::Inner, String> + Send + Sync>;
 type Make<T> = Box<dyn Fn() -> T + Send + Sync>;
 type Check<M> = Box<dyn FnMut(&<M as Replicated>::Command, &<M as Replicated>::Answer) -> Result<(), String>>;
-type DrawFn<M> = Box<dyn Fn(&mut Draw) -> <M as Replicated>::Command + Send + Sync>;
 type Step<M> = Box<dyn FnMut(<M as Replicated>::Command) -> <M as Replicated>::Answer>;
 type Invariant<M> = Box<dyn Fn(&<M as Replicated>::State) -> bool + Send + Sync>;
 type Mark<M> = Box<dyn Fn(&<M as Replicated>::Command, &<M as Replicated>::Answer) -> bool + Send + Sync>;
@@ -38,8 +34,9 @@ type Mark<M> = Box<dyn Fn(&<M as Replicated>::Command, &<M as Replicated>::Answe
 /// All that the user has said about a state machine.
 #[doc(hidden)]
 pub struct Rules<M: Testable> {
-    /// Operations that were added or replaced; `None` for one that was left out.
-    pub operations: BTreeMap<String, Option<DrawFn<M>>>,
+    pub commands: Commands<M::Command>,
+    /// Writes a state, if its type can be written.
+    pub state: Option<fn(&M::State) -> String>,
     open: Open<M>,
     has_files: bool,
     pub model: Option<Make<Step<M>>>,
@@ -50,8 +47,8 @@ pub struct Rules<M: Testable> {
 
 impl<M: Testable> Rules<M> {
     pub fn new(open: Open<M>, has_files: bool) -> Self {
-        let (operations, model, checks, invariants, marks) = Default::default();
-        Self { operations, open, has_files, model, checks, invariants, marks }
+        let (commands, state, model, checks, invariants, marks) = Default::default();
+        Self { commands, state, open, has_files, model, checks, invariants, marks }
     }
 
     fn start(&self, volume: Volume) -> M::Inner {
@@ -62,13 +59,12 @@ impl<M: Testable> Rules<M> {
 /// The user's code.
 #[doc(hidden)]
 pub trait Code: Send + Sync {
-    /// The names of the operations.
-    fn operations(&self, draw: &mut Draw) -> Result<Vec<String>, String>;
+    fn commands(&self) -> &dyn Drawn;
 
     fn marks(&self) -> Vec<&str>;
 
-    /// Draws a command of an operation.
-    fn draw(&self, operation: &str, draw: &mut Draw) -> Result<String, String>;
+    /// The text of the state of a [replica](Self::replica).
+    fn state(&self, machine: &AnyMachine) -> Option<String>;
 
     /// Returns the bytes of a command, and whether an empty state machine answers it as a query.
     fn encode(&self, command: &str) -> Result<(Bytes, bool), String>;
@@ -104,34 +100,20 @@ pub(super) const fn place(index: LogIndex) -> Applying {
 }
 
 fn parse<M: Testable>(command: &str) -> Result<M::Command, String> {
-    ron::from_str(command).map_err(|error| error.code.to_string())
+    value::parse(command)
 }
 
 impl<M: Testable> Code for Rules<M> {
-    fn operations(&self, draw: &mut Draw) -> Result<Vec<String>, String> {
-        let variants = draw.variants::<M::Command>();
-        let has_own = self.operations.values().any(Option::is_some);
-        let mut names = Vec::from_iter(variants.iter().copied().chain((variants.is_empty() && !has_own).then_some(COMMAND)));
-        for (name, given) in &self.operations {
-            match (names.iter().position(|known| known == name), given) {
-                (None, Some(_)) => names.push(name),
-                (Some(at), None) => drop(names.remove(at)),
-                (None, None) => return Err(format!("found `without({name:?})`, expected one of {}", variants.join(", "))),
-                (Some(_), Some(_)) => {}
-            }
-        }
-        Ok(names.into_iter().map(str::to_owned).collect())
+    fn commands(&self) -> &dyn Drawn {
+        &self.commands
     }
 
     fn marks(&self) -> Vec<&str> {
         self.marks.iter().map(|(name, _)| name.as_str()).collect()
     }
 
-    fn draw(&self, operation: &str, draw: &mut Draw) -> Result<String, String> {
-        match self.operations.get(operation) {
-            Some(Some(given)) => Ok(line(&given(draw))),
-            _ => draw.variant::<M::Command>(Some(operation)).map(|command| line(&command)).map_err(|why| why.to_string()),
-        }
+    fn state(&self, machine: &AnyMachine) -> Option<String> {
+        Some(self.state?(M::state(machine.downcast_ref()?)?))
     }
 
     fn encode(&self, command: &str) -> Result<(Bytes, bool), String> {
@@ -141,7 +123,7 @@ impl<M: Testable> Code for Rules<M> {
     }
 
     fn decode(&self, answer: Bytes, is_query: bool) -> String {
-        M::decode(answer).map_or_else(|why| if is_query { NO_ANSWER.to_owned() } else { why }, |answer| line(&answer))
+        M::decode(answer).map_or_else(|why| if is_query { NO_ANSWER.to_owned() } else { why }, |answer| value::text(&answer))
     }
 
     fn replica(&self, volume: Volume) -> AnyMachine {
@@ -199,7 +181,7 @@ impl<M: Testable> Reference for Copy<'_, M> {
             Some(step) => (Some(step(command())), "the model"),
             None => (own, "a fresh copy of the state machine"),
         };
-        let right = right.map_or_else(|| NO_ANSWER.to_owned(), |right| line(&right));
+        let right = right.map_or_else(|| NO_ANSWER.to_owned(), |right| value::text(&right));
         match answer.filter(|answer| *answer != right) {
             Some(wrong) => Err((Property::Linearizability, format!("got the answer {wrong}, but {by} answers {right}"))),
             None => Ok(()),
