@@ -26,8 +26,8 @@ pub struct HandleHooks {
 }
 
 impl Hooks<Handles> for HandleHooks {
-    fn is_due(&self, _: &Judge, _: u64, _: u64) -> bool {
-        self.life.is_due()
+    fn is_due(&self, judge: &Judge, _: u64, _: u64) -> bool {
+        judge.life.is_due()
     }
 
     fn notice(&mut self, cx: &mut Cx<'_>, notice: Notice<'_, Handles>) {
@@ -62,7 +62,7 @@ impl Hooks<Handles> for HandleHooks {
     }
 
     fn has_lost_data(&self, cx: &Cx<'_>, node: NodeId) -> bool {
-        node.0 > cx.plan.nodes
+        node.0 > cx.plan.nodes || self.life.is_impostor(node.0)
     }
 
     fn has_enough(&self, cx: &Cx<'_>, quorum: &[NodeId]) -> bool {

@@ -1,6 +1,6 @@
 //! The observer of a run with handles. It passes events to the checks, and translates reports into marks and triggers.
 //!
-//! Not here: the checks ([`super::consensus`], [`calls`], [`super::life`]).
+//! Not here: the checks ([`super::consensus`], [`calls`], [`life`]).
 
 use squall_raft::observation::Observation;
 use squall_raft::types::NodeId;
@@ -9,7 +9,7 @@ use super::consensus::Consensus;
 use super::process::Program;
 use super::report::Report;
 use super::roster::Roster;
-use super::{Handles, calls};
+use super::{Handles, calls, life};
 use crate::arena::Watch;
 use crate::disk::{DiskFault, FaultOutcome};
 use crate::plan::Plan;
@@ -25,6 +25,7 @@ pub struct Judge {
     pub(crate) sight: Sight,
     pub(crate) roster: Roster,
     pub(crate) calls: calls::Checks,
+    pub(super) life: life::Inbox,
     consensus: Consensus,
     marks: EngineMarks,
 }
@@ -35,6 +36,7 @@ impl Judge {
             sight: Sight::new(plan, watch),
             roster: Roster::new(plan.nodes),
             calls: calls::Checks::new(plan, &system.service),
+            life: life::Inbox::default(),
             consensus: Consensus::new(plan.nodes),
             marks: EngineMarks::new(plan.nodes),
         }
@@ -71,6 +73,7 @@ impl Judge {
         if self.sight.watch.checks {
             self.consensus.reported(at, report, self.roster.seat(node), &mut self.sight);
         }
+        self.life.reported(node, report, &self.roster);
         self.roster.reported(node, report);
         match report {
             Report::Node(observation) => self.observed(at, observation),

@@ -85,7 +85,7 @@ impl Handles {
 /// The faults that handles cannot meet.
 #[must_use]
 pub fn cannot() -> Vec<Capability> {
-    life::CANNOT.to_vec()
+    Vec::new()
 }
 
 /// The settings of a plan that have no effect on handles.
@@ -121,7 +121,15 @@ impl System for Handles {
             let (plan, service, directory) = (Arc::clone(&plan), Arc::clone(&self.service), directory.clone());
             (
                 NodeId(me),
-                Config { me: NodeId(me), plan, service, directory, launch: life.launch(me), annex: Mounted::default(), how },
+                Config {
+                    me: NodeId(me),
+                    plan,
+                    service,
+                    directory,
+                    launch: life::Launch::default(),
+                    annex: Mounted::default(),
+                    how,
+                },
             )
         };
         let mut world = settings::world(&plan);

@@ -1061,7 +1061,7 @@ columns::faults! {
         }
     }
 
-    /// The links between machines and all that is outside of the cluster are cut: clients, the operator and the balancer.
+    /// The links between machines and the clients outside of the cluster are cut.
     CutClients(Target) = ["cut_clients"] in Network {
         Self::CutClients(who) => {
             kind: "cut_clients",

@@ -6,8 +6,8 @@ pub(super) mod members;
 pub(super) mod orders;
 pub(super) mod renewal;
 pub mod rot;
-pub(super) mod slips;
-mod tail;
+pub(crate) mod slips;
+pub(crate) mod tail;
 
 use squall_raft::types::NodeId;
 
