@@ -91,6 +91,7 @@ pub const EDGES: &[Edge] = &[
     ("raft/src/server/native/work_thread.rs", &[Ban::Threads, Ban::Runtime], "applies commands, which may take seconds"),
     ("raft/src/server/shared_node/mod.rs", &[Ban::Threads], "asks whether a panic unwinds past it"),
     ("raft/services/src/commit_log/local/folder.rs", &[Ban::Entropy, Ban::Outside], "a log in a real folder, and its identity"),
+    ("raft/src/server/mutants.rs", &[Ban::Threads], "the mutant of one step of a handle; only with the feature `mutants`"),
     ("checkers/src/mutants.rs", &[Ban::Threads], "the mutant of a test; only with the feature `mutants`"),
     (
         "sim/core/src/systems/squall/madsim/",

@@ -326,7 +326,7 @@ impl<E: Env> ClusterClient<E> {
 
     /// A command without a session. A follower that forwards it must not take an earlier barrier for this one, so its number is drawn.
     fn new_barrier(&self) -> Request {
-        let sequence = (self.shared.env.entropy() >> 16) + 1;
+        let sequence = if mutant!(C05) { 1 } else { (self.shared.env.entropy() >> 16) + 1 };
         Request::Command { session: NO_SESSION, sequence, first_outstanding: sequence, command: Bytes::new() }
     }
 
@@ -354,7 +354,7 @@ impl<E: Env> ClusterClient<E> {
             let (mut pauses, mut member) = (self.pauses(), self.pass_barrier(until).await?);
             loop {
                 let named = match self.status_of(&member).await {
-                    Ok(status) if !status.is_leader() => status.leader,
+                    Ok(status) if !status.is_leader() && !mutant!(C04) => status.leader,
                     status => return Ok((member, status.ok())),
                 };
                 // The route stays with a follower as long as that forwards, so the leader is asked directly.

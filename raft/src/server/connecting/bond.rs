@@ -70,7 +70,7 @@ pub(in crate::server) fn is_kin(
     cluster == theirs.cluster
         && match (origin, theirs.origin) {
             (Some(ours), Some(theirs)) => ours == theirs,
-            (None, None) => shares_member || cluster.0.checked_ilog10() == Some(DRAWN_DIGITS - 1),
+            (None, None) => shares_member || mutant!(F06) || cluster.0.checked_ilog10() == Some(DRAWN_DIGITS - 1),
             _ => shares_member,
         }
 }

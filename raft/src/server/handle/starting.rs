@@ -162,7 +162,7 @@ fn check_finished(folder: &Path) -> Result<(), BuildError> {
 impl Settings {
     /// Returns whether the node may found a cluster.
     pub(super) fn founds(&self) -> bool {
-        self.may_found && self.role == Role::Voter
+        (self.may_found || mutant!(F10)) && self.role == Role::Voter
     }
 
     /// Finds the mistakes that need no folder and no network.
@@ -275,7 +275,7 @@ async fn prepare<E: Env>(
     let known = known.map(|record| Known {
         has_peers: !record.peers.is_empty() || file.is_some_and(|file| file.addresses().len() > 1),
         is_new_cluster: record.is_founder() && !content.has_joined,
-        has_met_copy: content.has_met_copy,
+        has_met_copy: content.has_met_copy && !mutant!(F15),
         record,
     });
     let (_, limits) = settings.for_engine(&Record::of_founder(ClusterId(1), node, String::new()), false);
@@ -299,7 +299,7 @@ async fn prepare<E: Env>(
         let mut outcome = search.run(known.as_ref()).await?;
         let record = &mut outcome.record;
         // Each copy of a restored folder draws another origin here.
-        let draws = record.is_founder() && record.origin.is_none() && !content.was_used;
+        let draws = record.is_founder() && record.origin.is_none() && !content.was_used && !mutant!(F06);
         if draws {
             record.origin = Some(draw(env, DRAWN_DIGITS));
         }

@@ -127,6 +127,8 @@ impl Clone for Program {
 
 impl Program {
     fn run(&mut self, now: LocalTime, effects: &mut Effects<Self>) {
+        #[cfg(feature = "mutants")]
+        let _planted = squall_raft::server::mutants::plant(self.local.config.how.bug);
         let mut push = |out| {
             effects.push(match out {
                 Out::Send { to, packet } => Effect::Send { to, message: packet },
