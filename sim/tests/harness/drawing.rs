@@ -38,6 +38,7 @@ enum Reply {
     Waiting(u8),
     Jobs(Vec<(u64, String, Uuid, Pair)>),
     Done,
+    Torn,
 }
 
 impl Machine for Queue {
@@ -60,7 +61,9 @@ impl Machine for Queue {
             Work::Number(n) => n,
             Work::Text { who, proof } => proof.strip_prefix('r')?.parse().ok().filter(|n| self.workers.get(n) == Some(&who))?,
             Work::Id(id) => id.as_u128().try_into().ok()?,
-            Work::Pair(Pair(one, two)) => one.checked_sub(1).filter(|n| two.checked_sub(2) == Some(*n))?,
+            Work::Pair(Pair(one, two)) if two == one.wrapping_add(1) => one.wrapping_sub(1),
+            // Half a receipt gets a refusal of its own.
+            Work::Pair(Pair(one, _)) => return self.workers.get(&one.wrapping_sub(1)).map(|_| Reply::Torn),
         };
         assert!(mistake() != "twice" || !self.done.contains(&receipt), "it is done twice");
         self.workers.remove(&receipt)?;
@@ -198,7 +201,7 @@ pub fn most_receipts_are_valid_in_each_form() {
     let json: Value = serde_json::from_str(said.lines().next().expect("a line")).expect("JSON");
     for operation in ["Number", "Text", "Id", "Pair"] {
         let [valid, refused] = ["Some(Done)", "None"].map(|kind| json["answers"][operation][kind].as_u64().expect(&said));
-        has(&said, &[&format!("  {operation}: Some(Done) {valid}, None {refused}\n")]);
+        has(&said, &[&format!("  {operation}: Some(Done) {valid}, None {refused}")]);
     }
 }
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 
 use super::commands::Drawn;
 use super::draw::{Draw, Samples, Spread};
@@ -37,6 +37,8 @@ pub(crate) struct Operations {
     /// Their names, each with whether its commands are queries.
     all: Vec<(String, bool)>,
     samples: Arc<Samples>,
+    /// A type that needs an example, though each operation can do without it.
+    undrawn: Option<&'static str>,
 }
 
 impl Operations {
@@ -63,13 +65,7 @@ impl Operations {
         if all.iter().all(|(_, is_query)| *is_query) {
             return Err("found no operation that changes the state, expected at least one".to_owned());
         }
-        for name in draw.samples.missing() {
-            let _ = writeln!(
-                io::stderr(),
-                "note: serde cannot describe all of `{name}`, so some values are never drawn; add one by `.example(value)`"
-            );
-        }
-        Ok(Self { all, samples: Arc::new(Samples::new(examples, &written)) })
+        Ok(Self { all, undrawn: draw.samples.missing(), samples: Arc::new(Samples::new(examples, &written)) })
     }
 
     pub fn names(&self) -> impl Iterator<Item = &str> {
@@ -92,6 +88,11 @@ impl Operations {
 
     /// Replaces the operations of a plan. Without weights, a planned read becomes a query, and a planned write becomes a command.
     pub fn fill(&self, plan: &mut Plan, given: &BTreeMap<String, u64>, commands: &dyn Drawn, links: &Links, guard: &Guard) {
+        static NOTE: Once = Once::new();
+        if let Some(name) = self.undrawn {
+            let remedy = "so some values are never drawn; add one by `.example(value)`";
+            NOTE.call_once(|| drop(writeln!(io::stderr(), "note: serde cannot describe all of `{name}`, {remedy}")));
+        }
         let entropy = Entropy::new(plan.seed);
         let of_seed = &mut Draw::new(entropy.stream(Owner::Client, STREAMS - 1), 0);
         let spreads = [Spread::Small, Spread::Small, Spread::Small, Spread::Wide, Spread::Extreme, Spread::Extreme];

@@ -102,7 +102,7 @@ impl Draw {
     }
 
     fn usual(&mut self) -> u64 {
-        let high = if self.spread == Spread::Wide || self.below(8) == 0 { 100 } else { 3 };
+        let high = if self.below(if self.spread == Spread::Wide { 2 } else { 8 }) == 0 { 100 } else { 3 };
         self.between(0, high)
     }
 

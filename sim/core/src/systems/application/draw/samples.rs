@@ -65,13 +65,11 @@ impl Samples {
         self.found.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The types for which the search has found nothing, or not all variants.
-    pub fn missing(&self) -> Vec<&'static str> {
-        self.found()
-            .iter()
-            .filter(|(_, it)| it.samples.is_empty() || !it.refused.is_empty())
-            .map(|((name, _), _)| *name)
-            .collect()
+    /// A type for which the search has found nothing, or else not all variants.
+    pub fn missing(&self) -> Option<&'static str> {
+        let found = self.found();
+        let lacking = found.iter().filter(|(_, it)| it.samples.is_empty() || !it.refused.is_empty());
+        lacking.min_by_key(|(_, it)| it.samples.len()).map(|((name, _), _)| *name)
     }
 
     pub(super) fn of(&self, name: &'static str, reader: Reader) -> Arc<Found> {

@@ -14,6 +14,8 @@ pub(super) struct Link {
     pub trials: usize,
     /// The trials in which the state machine knew the values.
     pub known: usize,
+    /// Those of them that had an effect. The others may only have met another refusal.
+    pub effective: usize,
     /// Those of them in which it did not know drawn values.
     pub needed: usize,
     /// Those of them after which the values were used up.
@@ -23,8 +25,9 @@ pub(super) struct Link {
 impl Link {
     /// The share of successes in percent, if one more trial had this result. A field that does not matter should stay random.
     pub fn score(&self, hope: bool) -> usize {
-        let cost = |(field, source): &(String, String)| if has_same_name(field, source) { 6 } else { 8 };
-        (100 * (self.known + usize::from(hope)) / (self.trials + 1)).saturating_sub(self.fields.iter().map(cost).sum())
+        let cost = |(field, source): &(String, String)| if has_same_name(field, source) { 4 } else { 6 };
+        ((50 * (self.known + self.effective) + 100 * usize::from(hope)) / (self.trials + 1))
+            .saturating_sub(self.fields.iter().map(cost).sum())
     }
 
     fn is_proven(&self) -> bool {

@@ -140,18 +140,23 @@ impl Study<'_> {
             forge(forged.at(&slot.place), &slot.value);
             plain.at(&slot.place).clone_from(&slot.value);
         }
-        // An operation with one kind of answer reacts only by a change of the state.
-        let watches = self.kinds.get(drawn.operation()).is_none_or(|kinds| kinds.len() == 1);
-        let mut state = watches.then(|| self.solo.state());
+        let mut state = self.solo.state();
         let mut react = |command: &Value| {
             let kind = self.send(command)?.kind();
-            Some((kind, std::mem::replace(&mut state, watches.then(|| self.solo.state())) != state))
+            let changes = std::mem::replace(&mut state, self.solo.state()) != state;
+            Some((kind, changes))
         };
-        let refusal = react(&forged).or_else(|| react(&plain))?;
-        let reaction = react(&real).filter(|reaction| *reaction != refusal)?;
-        let (is_spent, is_needed) = (react(&real)? != reaction, react(&plain)? != reaction);
+        let (refusal, usual, reaction) = (react(&forged), react(&plain)?, react(&real)?);
+        let refusal = refusal.unwrap_or_else(|| usual.clone());
+        let again = (reaction != refusal).then(|| react(&real))??;
+        // An operation with one kind of answer reacts only by a change of the state.
+        let is_mute = self.kinds.get(drawn.operation())?.len() == 1;
+        let [is_known, is_needed, is_spent] =
+            [&refusal, &usual, &again].map(|it| it.0 != reaction.0 || is_mute && *it != reaction);
+        is_known.then_some(())?;
         let link = &mut self.tried[at];
         link.known += 1;
+        link.effective += usize::from(is_spent || reaction.1 && !refusal.1);
         link.spent += usize::from(is_spent);
         link.needed += usize::from(is_needed);
         if link.known == 2 {

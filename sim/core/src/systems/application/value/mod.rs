@@ -170,3 +170,48 @@ impl Value {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use serde::Deserialize;
+
+    use super::*;
+
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    struct Id(u8);
+
+    #[derive(Debug, PartialEq, Serialize, Deserialize)]
+    enum Command {
+        None,
+        Empty {},
+        #[serde(rename = "odd-name")]
+        Texts(char, String, std::ffi::CString),
+        Nested {
+            id: Id,
+            one: (i64,),
+            map: BTreeMap<(u8, bool), Option<Option<()>>>,
+        },
+    }
+
+    #[test]
+    fn a_value_comes_back_from_its_text_and_from_the_ron_of_older_records() {
+        let map = BTreeMap::from([((0, true), Some(None)), ((1, false), Some(Some(())))]);
+        let texts =
+            ["\"\\\n\0\u{7f}é $ else".to_owned(), "€".repeat(90)].map(|text| Command::Texts('\'', text, c"\xff\"".into()));
+        let value = (texts, vec![Command::None, Command::Empty {}, Command::Nested { id: Id(1), one: (i64::MIN,), map }]);
+        for text in [text(&value), ron::to_string(&value).expect("RON")] {
+            assert_eq!(parse(&text).as_ref(), Ok(&value), "{text}");
+            assert!(text.char_indices().all(|(end, _)| Value::parse(&text[..end]).is_err()));
+        }
+    }
+
+    #[test]
+    fn a_difference_names_its_field() {
+        let of = |other| difference("(jobs: {2: Some((owner: 1))})", other).unwrap_or_default();
+        assert_eq!(of("(jobs: {2: Some((owner: 1))})"), "");
+        assert_eq!(of("(jobs: {2: Some((owner: 3))})"), "`jobs[2].owner` is 1 in one and 3 in the other");
+        assert_eq!(of("(jobs: {1: None, 2: Some((owner: 1))})"), "`jobs[1]` is missing in one and None in the other");
+    }
+}
