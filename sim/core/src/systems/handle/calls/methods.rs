@@ -110,3 +110,65 @@ impl Promise {
         matches!(self, Self::Fresh | Self::AtLeast | Self::Local)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::fs;
+    use std::path::Path;
+
+    use super::ROWS;
+
+    /// The calls without a row, by their type, with the folder that makes them.
+    const ELSEWHERE: &[(&str, &str, &str)] = &[
+        ("Raft", "within client id leadership observe ended stats address", "calls"),
+        ("Raft", "builder env", "store"),
+        ("Raft", "add add_learner remove replace change shutdown", "life"),
+        ("ClusterClient", "connect new with_connections within reading env", "calls"),
+        ("ClusterClient", "add add_learner remove replace change", "life"),
+    ];
+
+    /// The calls that bundled scenarios never make, with the reason.
+    const EXCUSED: &[(&str, &str)] = &[
+        ("Raft::builder_with", "it starts state machines of bytes, as a user's `Storm` does"),
+        ("Raft::builder_for", "it only calls `builder_with`"),
+        ("Raft::cluster_in_memory", "it brings an environment of its own"),
+        ("Raft::retyped", "it is hidden"),
+    ];
+
+    fn sources(path: &Path) -> String {
+        match fs::read_dir(path) {
+            Ok(entries) => entries.map(|entry| sources(&entry.expect("an entry").path())).collect(),
+            Err(_) => fs::read_to_string(path).expect("a source"),
+        }
+    }
+
+    fn public_calls(sources: &str) -> BTreeSet<String> {
+        let (mut calls, mut owner) = (BTreeSet::new(), None);
+        for line in sources.lines() {
+            if line.starts_with("impl") || line == "}" {
+                owner = ["Raft", "ClusterClient"].into_iter().find(|name| line.contains(&format!(" {name}<")));
+            }
+            let name = line.strip_prefix("    pub ").and_then(|rest| rest.split_once("fn ")?.1.split(['(', '<']).next());
+            calls.extend(owner.zip(name).map(|(owner, name)| format!("{owner}::{name}")));
+        }
+        calls
+    }
+
+    #[test]
+    fn each_public_call_is_drawn_or_excused() {
+        let root = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().find(|it| it.join("raft").is_dir()).expect("the workspace");
+        let drawn = ROWS.iter().filter(|row| row.weight > 0).filter_map(|row| row.name.split('(').next());
+        let mut known = BTreeSet::from_iter(drawn.chain(EXCUSED.iter().map(|(name, _)| *name)).map(str::to_owned));
+        for (owner, names, folder) in ELSEWHERE {
+            let code = sources(&root.join("sim/core/src/systems/handle").join(folder));
+            for name in names.split(' ') {
+                assert!([".", "::"].iter().any(|before| code.contains(&format!("{before}{name}("))), "{folder} lacks {name}");
+                known.insert(format!("{owner}::{name}"));
+            }
+        }
+        let public = public_calls(&sources(&root.join("raft/src/server")));
+        let odd = Vec::from_iter(public.symmetric_difference(&known));
+        assert!(odd.is_empty(), "found {odd:?} on one side only, expected a row or an excuse for each public call");
+    }
+}
