@@ -40,6 +40,11 @@ impl Bond {
         Self { entrances: (!entrances.is_empty()).then(|| entrances.into()), ..Self::default() }
     }
 
+    /// Returns whether the last handshake of a member had its address. Only handles tell it.
+    pub fn has_told_address(&self, node: NodeId) -> bool {
+        lock(&self.met).get(&node).is_some_and(|(_, address)| address.is_some())
+    }
+
     /// Returns whether a node with the right ids is that member, and no copy of it.
     pub fn admits(&self, node: NodeId, boot: BootNumber, told: &Introduction) -> bool {
         let mut met = lock(&self.met);

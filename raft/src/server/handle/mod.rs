@@ -263,7 +263,8 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         self.client()?.campaign(self.id()).await
     }
 
-    /// Lets this member take a snapshot: [`ClusterClient::snapshot`].
+    /// Lets this member take a snapshot: [`ClusterClient::snapshot`]. It has the commands that this member has applied. A follower
+    /// may apply a command after its answer, so call [`Self::wait_applied`] first if the snapshot must have that command.
     pub async fn snapshot(&self) -> Result<Snapshot, Failure> {
         self.client()?.snapshot(self.id()).await
     }

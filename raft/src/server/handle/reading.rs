@@ -112,10 +112,10 @@ impl<E: Env> Untyped<E> {
 
     #[inline(never)]
     fn barrier(&self) -> Boxed<'_, Result<(), Failure>> {
-        Box::pin(async {
+        Box::pin(self.in_time(async {
             self.client()?.barrier().await?;
-            self.in_time(self.catch_up(Consistency::Linearizable)).await
-        })
+            self.catch_up(Consistency::Linearizable).await
+        }))
     }
 
     #[inline(never)]
