@@ -44,9 +44,11 @@ impl Config {
     /// Gives a builder the settings of the launch and of the plan.
     pub fn configure<M: Replicated>(&self, builder: Builder<M>) -> Builder<M> {
         let (config, driver) = (self.clone(), settings::driver(&self.plan));
+        let (swarm, engine) = (self.service.is_built_in().then(|| calls::Swarm::of(self.plan.seed)), self.plan.engine.limits);
         self.launch.apply(builder).tune(move |engine| config.tune(engine)).tune_limits(move |limits| {
             (limits.control_messages_max, limits.bulk_messages_max) = (driver.peer_messages_max, driver.peer_messages_max);
             limits.batch_requests_max = driver.batch_requests_max;
+ swarm.iter().for_each(|swarm| swarm.tighten(limits, &engine));
         })
     }
 

@@ -6,17 +6,21 @@ use std::time::Duration;
 
 use squall_raft::hash_encoding::Sink as _;
 use squall_raft::server::client::Options;
+use squall_raft::server::limits::Limits;
 
 use super::MS;
 use super::methods::{Method, Promise, ROWS};
 use crate::entropy::v1::{Fold, below, between, mix};
-use crate::plan::{Op, Operation};
+use crate::plan::{self, Op, Operation};
 use crate::system::Turn;
 use crate::systems::handle::host::Sim;
 use crate::systems::handle::store::{Command, Verb};
 
 /// The time limit that the manual gives as the default.
 const LIMIT_NS: u64 = 10_000 * MS;
+
+/// A limit for messages between the longest append and the longest answer.
+pub(super) const MESSAGE_BYTES: u32 = 1_200 << 10;
 
 /// A short stream of random numbers.
 #[derive(Clone, Copy, Debug)]
@@ -83,13 +87,15 @@ impl Sampler {
 
 /// The kinds of calls that a run makes. Those that cost much, or that would hide faults of other calls, are off in most runs.
 #[derive(Clone, Copy)]
-pub(super) struct Swarm {
+pub struct Swarm {
     /// One of so many planned operations is followed by a further call.
     pub rarity: u64,
     pub has_bursts: bool,
     has_elections: bool,
     has_snapshots: bool,
     has_long_values: bool,
+    /// True if servers have little room for requests and answers.
+    pub is_tight: bool,
 }
 
 impl Swarm {
@@ -101,6 +107,17 @@ impl Swarm {
             has_elections: sampler.one_in(4),
             has_snapshots: sampler.one_in(2),
             has_long_values: sampler.one_in(8),
+            is_tight: sampler.one_in(5),
+        }
+    }
+
+    /// Lowers the limits of a server to those that a run can reach.
+    pub fn tighten(self, limits: &mut Limits, engine: &plan::Limits) {
+        if self.has_long_values && engine.append_bytes_max.max(engine.command_bytes_max) <= 1 << 20 && engine.append_entries_max <= 1_024 {
+            limits.codec.message_bytes_max = MESSAGE_BYTES;
+        }
+        if self.is_tight {
+            (limits.session_requests_max, limits.write_bytes, limits.answers_bytes_max) = (4, 256, 16 << 10);
         }
     }
 
@@ -114,7 +131,7 @@ impl Swarm {
 
     /// The command or query of a call that no client has planned. `unique` differs for each one.
     pub fn command(self, method: Method, sampler: &mut Sampler, unique: u64) -> Option<Command> {
-        let is_long = self.has_long_values && sampler.one_in(4);
+        let is_long = self.has_long_values && !matches!(method, Method::Command | Method::CommandAt) && sampler.one_in(4);
         let verbs: &[Verb] = match (method, method.row().promise) {
             (_, Promise::Command) if is_long => &[Verb::Recite, Verb::Ballast, Verb::Tick],
             (_, Promise::Command) => &[Verb::Tick, Verb::Refund, Verb::Mumble, Verb::Garble],

@@ -16,7 +16,7 @@ mod watching;
 
 pub use self::caller::{Caller, Spec, words};
 pub use self::checks::Checks;
-pub use self::draw::{Patience, Sampler};
+pub use self::draw::{Patience, Sampler, Swarm};
 pub use self::making::fetch_backup;
 pub use self::reports::{Call, Reply, Report};
 pub use self::serving::{Local, answer};

@@ -38,7 +38,7 @@ pub async fn beside(local: Rc<Local>) {
             (streams.leadership, told) = (leadership, at_once(streams.leaderships.next()).flatten());
         }
         let status = member.status();
-        if let Err(what) = streams.drain().and_then(|()| member.client().map_or(Ok(()), |_| streams.compare(&status))) {
+        if let Err(what) = streams.drain().and_then(|()| member.client().map_or(Ok(()), |_| streams.compare(&member, &status))) {
             Report::Contradiction(format!("{what} ({status})")).send(env);
         }
         // These calls write nothing, so an idle cluster comes to rest.
@@ -146,10 +146,13 @@ impl Streams {
         demand(self.small.observed() + self.small.dropped() == self.whole.observed(), "an observer miscounts its events")
     }
 
-    fn compare(&self, status: &Status) -> Result<(), &'static str> {
+    fn compare(&self, member: &Member, status: &Status) -> Result<(), &'static str> {
         let Leadership { term, leader, is_leader, .. } = self.leadership;
         let is_same = (term, leader, is_leader) == (status.term, status.leader, status.is_leader());
         let has_members = status.members.iter().map(|member| &member.id).eq(&self.members);
+        let has_address = status.member(member.id()).is_none_or(|me| me.address.as_deref() == Some(member.address()));
+        demand(has_address, "`address` differs from the status")?;
+        demand(is_leader || leader.is_none() || member.stats().bytes_received > 0, "`stats` has not counted the leader's bytes")?;
         demand(is_same || status.role.is_none(), "the last item of `leadership` differs from the status")?;
         demand(has_members || status.role.is_none(), "the last members of `observe` differ from the status")
     }

@@ -20,8 +20,8 @@ use crate::systems::handle::host::Sim;
 /// The time between two looks of `tend`.
 const TEND_NS: u64 = 200_000_000;
 
-/// The lengths of long texts: above a buffer of the decoder, above a part of a snapshot, and above 1 MiB.
-const LONG_BYTES: [usize; 3] = [5 << 10, 70 << 10, 1_100 << 10];
+/// The lengths of long texts: above a buffer of the decoder, above a part of a snapshot, and above the limit of a message.
+const LONG_BYTES: [usize; 3] = [5 << 10, 70 << 10, 1_300 << 10];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Verb {
@@ -138,7 +138,7 @@ impl State {
             }
             Verb::Delete => answer.2 = self.values.remove(&key).is_some(),
             Verb::Refund => self.bill = self.bill.saturating_sub(1),
-            Verb::Ballast => self.ballast = long_text(id),
+            Verb::Ballast => self.ballast = ".".repeat(long_bytes(id)),
             Verb::BreakTend | Verb::MendTend => self.breaks_tend = verb == Verb::BreakTend,
             Verb::BreakState => self.odd = Odd::Unreadable,
             Verb::MendState => self.odd = Odd::Plain,
@@ -150,7 +150,7 @@ impl State {
     pub fn answer(&self, command: &Command) -> Answer {
         let value = match command.verb {
             Verb::Get => self.values.get(&command.key).cloned(),
-            Verb::Recite => Some(long_text(command.id)),
+            Verb::Recite => Some(".".repeat(long_bytes(command.id))),
             _ => None,
         };
         (self.last, value, false, if command.verb == Verb::Mumble { Odd::Unreadable } else { command.odd.clone() })
@@ -176,8 +176,9 @@ impl State {
     }
 }
 
-fn long_text(id: u64) -> String {
-    ".".repeat(LONG_BYTES[usize::from(id % 16 > 9) + usize::from(id % 16 > 14)])
+/// The length of the text of a `Recite` or a `Ballast`.
+pub fn long_bytes(id: u64) -> usize {
+    LONG_BYTES[usize::from(id % 16 > 9) + usize::from(id % 16 > 14)]
 }
 
 /// The state machine of one version.

@@ -16,7 +16,7 @@ use squall_raft::server::handle::Replicated;
 use squall_raft::{Applying, BuildError, Raft};
 
 use self::machine::{Answer, Brief, State, Store};
-pub use self::machine::{Command, Odd, Verb};
+pub use self::machine::{Command, Odd, Verb, long_bytes};
 use super::calls::Sampler;
 use super::service::{Broken, Member, Reference, Script, Service, Start, Task, Work};
 use crate::plan;

@@ -2,7 +2,7 @@
 
 use squall_raft::observation::Observation;
 
-use super::super::{Cluster, MS, Report};
+use super::super::{Cluster, MS, Report, Swarm};
 use crate::clock::RATE_PPM_TRUE;
 use crate::plan::{Limits, Plan};
 use crate::run::sight::position;
@@ -57,7 +57,8 @@ impl Calm {
             && (disk.slow_ppm == 0 || disk.slow.high.0 <= 100 * MS)
             && engine.heartbeat.0 <= 100 * MS
             && engine.apply_time.high.0 == 0
-            && engine.limits == Limits::default();
+            && !Swarm::of(plan.seed).is_tight
+ && engine.limits == Limits::default();
         Self {
             keeps_leases: plan.clocks.iter().all(|clock| clock.rate_ppm.abs_diff(RATE_PPM_TRUE) <= drift_ppm),
             drift_ppm,

@@ -5,12 +5,13 @@ use squall_raft::Failure;
 use squall_raft::node::request::Refused;
 
 use super::super::MS;
+use super::super::draw::MESSAGE_BYTES;
 use super::super::methods::Method;
 use super::{Begun, Checks, Promise, Return, Rules, Verdict};
 use crate::scenario::Nanos;
 use crate::system::At;
 use crate::systems::handle::roster::Roster;
-use crate::systems::handle::store::{Command, Odd, Verb};
+use crate::systems::handle::store::{Command, Odd, Verb, long_bytes};
 
 const LIMITS: Rules = Rules("time-limits", Property::Bounded);
 const FAILURES: Rules = Rules("failures", Property::Linearizability);
@@ -36,13 +37,15 @@ impl Checks {
         };
         let (promise, command) = (call.promise(), Command::decode(&call.bytes));
         let (is_command, verb) = (promise == Promise::Command, command.as_ref().map_or(Verb::Garble, |command| command.verb));
+        let has_huge_answer = verb == Verb::Recite && command.as_ref().is_some_and(|it| long_bytes(it.id) > MESSAGE_BYTES as usize);
         let is_order = matches!(promise, Promise::HandOver | Promise::Campaign | Promise::Snapshot | Promise::Backup);
         let is_hurried = call.patience.in_ns() < PROMPT_NS || self.waits_for_writes(begun);
         let is_troubled = !is_calm || is_hurried;
         // The first says whether the call can fail so at all, and the second whether it may do so now.
         let (fits, has_cause) = match failure {
             Failure::Stopped | Failure::Removed | Failure::Halted(_) => (end.end.as_ref() == Some(failure), true),
-            Failure::Answer(_) => (is_command && verb == Verb::Mumble, true),
+            Failure::Answer(_) => (is_command && (verb == Verb::Mumble || has_huge_answer), true),
+ Failure::Refused(Refused::TooLarge) if has_huge_answer && !is_command => (true, true),
             Failure::Invalid(_) if is_command => (verb == Verb::Garble, true),
             Failure::Invalid(_) => (promise.is_read() && matches!(verb, Verb::Tick | Verb::Mumble), true),
             Failure::Refused(Refused::TooLarge) => (call.bytes.len() as u64 + SESSION_BYTES > self.command_bytes_max, true),
