@@ -98,7 +98,14 @@ pub(super) fn unserved(cx: &Cx<'_>) -> Option<&'static str> {
         !answers.any(is_late)
             && cx.clients.history().iter().any(|tried| is_late(Some(tried.invoked_at)) && tried.input.1 == is_read)
     };
-    [(false, "write"), (true, "read")].into_iter().find(|(is_read, _)| lacks(*is_read)).map(|(_, kind)| kind)
+    // Each client of the outside has a `ClusterClient`, which must recover by itself.
+    let is_stuck = cx
+        .clients
+        .iter()
+        .filter(|client| !client.is_finished())
+        .any(|client| !is_late(client.caller().read_ns.max(client.caller().wrote_ns)) && client.caller().is_waiting);
+    let kinds = [(lacks(false), "write"), (lacks(true), "read"), (is_stuck, "operation of one client")];
+    kinds.into_iter().find(|(is_lacking, _)| *is_lacking).map(|(_, kind)| kind)
 }
 
 /// The sets of voters that may still decide in the main cluster, with machines in the place of members.

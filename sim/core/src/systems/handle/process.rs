@@ -48,7 +48,7 @@ impl Config {
         self.launch.apply(builder).tune(move |engine| config.tune(engine)).tune_limits(move |limits| {
             (limits.control_messages_max, limits.bulk_messages_max) = (driver.peer_messages_max, driver.peer_messages_max);
             limits.batch_requests_max = driver.batch_requests_max;
- swarm.iter().for_each(|swarm| swarm.tighten(limits, &engine));
+            swarm.iter().for_each(|swarm| swarm.tighten(limits, &engine));
         })
     }
 

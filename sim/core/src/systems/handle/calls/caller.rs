@@ -32,6 +32,8 @@ pub struct Caller {
     pub(crate) wrote_ns: Option<u64>,
     /// The same for a read.
     pub(crate) read_ns: Option<u64>,
+    /// True from the beginning of an operation at the outside until the next answer.
+    pub(crate) is_waiting: bool,
 }
 
 impl system::Caller<Handles> for Caller {
@@ -51,6 +53,7 @@ impl system::Caller<Handles> for Caller {
             (false, true) => client.timeout.0,
             (false, false) => client.timeout.0.saturating_mul(client.retries.saturating_add(1)),
         };
+        self.is_waiting = is_outside && service.is_built_in();
         let (is_query, outside) = (matches!(work, Work::Query(_)), is_outside.then(|| outside(plan)));
         let (input, index, cluster) = ((text.clone(), is_query), self.index, self.cluster);
         let planned = Planned { client: client.id, work, text, sampler, outside, wait_ns, index, cluster, is_healed };
@@ -76,6 +79,7 @@ impl system::Caller<Handles> for Caller {
                 }
                 let last_ns = if asked.is_query { &mut self.read_ns } else { &mut self.wrote_ns };
                 (*last_ns, self.index) = (Some(asked.invoked_at_ns).max(*last_ns), index);
+                self.is_waiting = false;
                 Next::Done { output: text, index: None }
             }
             Reply::Absent => Next::Later,

@@ -113,7 +113,10 @@ impl Swarm {
 
     /// Lowers the limits of a server to those that a run can reach.
     pub fn tighten(self, limits: &mut Limits, engine: &plan::Limits) {
-        if self.has_long_values && engine.append_bytes_max.max(engine.command_bytes_max) <= 1 << 20 && engine.append_entries_max <= 1_024 {
+        if self.has_long_values
+            && engine.append_bytes_max.max(engine.command_bytes_max) <= 1 << 20
+            && engine.append_entries_max <= 1_024
+        {
             limits.codec.message_bytes_max = MESSAGE_BYTES;
         }
         if self.is_tight {

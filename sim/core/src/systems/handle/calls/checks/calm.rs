@@ -58,7 +58,7 @@ impl Calm {
             && engine.heartbeat.0 <= 100 * MS
             && engine.apply_time.high.0 == 0
             && !Swarm::of(plan.seed).is_tight
- && engine.limits == Limits::default();
+            && engine.limits == Limits::default();
         Self {
             keeps_leases: plan.clocks.iter().all(|clock| clock.rate_ppm.abs_diff(RATE_PPM_TRUE) <= drift_ppm),
             drift_ppm,

@@ -37,7 +37,8 @@ impl Checks {
         };
         let (promise, command) = (call.promise(), Command::decode(&call.bytes));
         let (is_command, verb) = (promise == Promise::Command, command.as_ref().map_or(Verb::Garble, |command| command.verb));
-        let has_huge_answer = verb == Verb::Recite && command.as_ref().is_some_and(|it| long_bytes(it.id) > MESSAGE_BYTES as usize);
+        let has_huge_answer =
+            verb == Verb::Recite && command.as_ref().is_some_and(|it| long_bytes(it.id) > MESSAGE_BYTES as usize);
         let is_order = matches!(promise, Promise::HandOver | Promise::Campaign | Promise::Snapshot | Promise::Backup);
         let is_hurried = call.patience.in_ns() < PROMPT_NS || self.waits_for_writes(begun);
         let is_troubled = !is_calm || is_hurried;
@@ -45,7 +46,7 @@ impl Checks {
         let (fits, has_cause) = match failure {
             Failure::Stopped | Failure::Removed | Failure::Halted(_) => (end.end.as_ref() == Some(failure), true),
             Failure::Answer(_) => (is_command && (verb == Verb::Mumble || has_huge_answer), true),
- Failure::Refused(Refused::TooLarge) if has_huge_answer && !is_command => (true, true),
+            Failure::Refused(Refused::TooLarge) if has_huge_answer && !is_command => (true, true),
             Failure::Invalid(_) if is_command => (verb == Verb::Garble, true),
             Failure::Invalid(_) => (promise.is_read() && matches!(verb, Verb::Tick | Verb::Mumble), true),
             Failure::Refused(Refused::TooLarge) => (call.bytes.len() as u64 + SESSION_BYTES > self.command_bytes_max, true),
