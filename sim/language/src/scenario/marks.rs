@@ -162,6 +162,7 @@ marks! {
     RolledBack = "rolled_back": "A machine ran the old version after the new one.",
     BackupRestored = "backup_restored": "A handle started in a restored folder.",
     ClusterRevived = "cluster_revived": "A handle started in a revived folder.",
+    ProblemNamed = "problem_named": "A handle's status still named a problem when the time for that was over.",
     RivalRefused = "rival_refused":
         "A handle halted or refused to start because of a copy of its folder, or another cluster.",
 }
@@ -226,6 +227,7 @@ impl Mark {
             | Self::RolledBack
             | Self::BackupRestored
             | Self::ClusterRevived
+            | Self::ProblemNamed
             | Self::RivalRefused => &[Capability::Deployment],
             Self::FsyncLied => &[Capability::LyingFsync],
             Self::PromiseBroken => &[Capability::LyingFsync, Capability::DiskErrors, Capability::Misdirection],

@@ -32,7 +32,7 @@ pub use crate::deprecated::{Means, means};
 pub use capability::Capability;
 pub use choices::Choices;
 pub use error::ScenarioError;
-pub use fault::{Cut, DiskFailure, Event, Family, Join, MessageKind, Mishap, OpKind, Quiet, Target, What, When};
+pub use fault::{Cut, Defect, DiskFailure, Event, Family, Join, MessageKind, Mishap, OpKind, Quiet, Target, What, When};
 pub use general::GENERAL;
 pub use marks::Mark;
 pub use nanos::Nanos;

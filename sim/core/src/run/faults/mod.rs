@@ -522,6 +522,7 @@ impl Faults {
             | What::Rollback(who)
             | What::Restore(who)
             | What::Revive(who)
+            | What::Defect { who, .. }
             | What::Unmount(who)
             | What::Stranger(who) => operators::life(i, what, hit(who), outputs),
             What::CutClients(who) => operators::cut_outside(hit(who), cluster, outputs),

@@ -26,6 +26,7 @@ pub struct Judge {
     pub(crate) roster: Roster,
     pub(crate) calls: calls::Checks,
     pub(super) life: life::Inbox,
+    pub(super) health: life::Health,
     consensus: Consensus,
     marks: EngineMarks,
 }
@@ -37,6 +38,7 @@ impl Judge {
             roster: Roster::new(plan.nodes),
             calls: calls::Checks::new(plan, &system.service),
             life: life::Inbox::default(),
+            health: life::Health::new(plan.nodes),
             consensus: Consensus::new(plan.nodes),
             marks: EngineMarks::new(plan.nodes),
         }
@@ -74,6 +76,7 @@ impl Judge {
             self.consensus.reported(at, report, self.roster.seat(node), &mut self.sight);
         }
         self.life.reported(node, report, &self.roster);
+        self.health.reported(at, report);
         self.roster.reported(node, report);
         match report {
             Report::Node(observation) => self.observed(at, observation),

@@ -202,7 +202,9 @@ impl Described for Program {
         match report {
             Report::Node(observation) => Node::<Kv>::gist(observation),
             Report::Is { .. } | Report::Members(..) | Report::Serves | Report::Exits(_) => Gist::Rare,
-            Report::Voted { .. } | Report::Promised { .. } | Report::Part { .. } | Report::Call(_) => Gist::Routine,
+            Report::Voted { .. } | Report::Promised { .. } | Report::Part { .. } | Report::Symptom(_) | Report::Call(_) => {
+                Gist::Routine
+            }
         }
     }
 

@@ -66,6 +66,7 @@ pub enum Report {
     Serves,
     Exits(Exit),
     Call(calls::Report),
+    Symptom(life::Symptom),
 }
 
 impl fmt::Display for Request {
@@ -118,6 +119,7 @@ impl fmt::Display for Report {
             Self::Serves => f.write_str("serves"),
             Self::Exits(exit) => write!(f, "exits, because {exit}"),
             Self::Call(report) => report.fmt(f),
+            Self::Symptom(symptom) => symptom.fmt(f),
         }
     }
 }
@@ -155,6 +157,7 @@ impl HashEncode for Report {
             Self::Serves => sink.u64(2),
             Self::Exits(exit) => sink.pair(3, matches!(exit, Exit::Ended(_)).into()),
             Self::Call(report) => report.encode(sink),
+            Self::Symptom(_) => sink.u64(4),
         }
     }
 }

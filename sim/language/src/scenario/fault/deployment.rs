@@ -24,6 +24,24 @@ pub enum Join {
     Balancer,
 }
 
+/// A defect of a machine's program.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Defect {
+    /// `Machine::tend` panics.
+    Tend,
+    /// Each command panics.
+    Panics,
+    /// Commands and reads block.
+    Hangs,
+    /// Commands leave another state, and give the right answers.
+    Diverges,
+    /// Commands leave a state that cannot be decoded.
+    Unreadable,
+    /// Its certificate expires soon.
+    Certificate,
+}
+
 /// A fault of a scenario or of a plan.
 pub(crate) struct Timed<'a> {
     pub what: &'a What,

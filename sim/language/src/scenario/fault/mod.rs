@@ -18,7 +18,7 @@ mod when;
 use serde::{Deserialize, Serialize};
 
 pub use self::cut::Cut;
-pub use self::deployment::Join;
+pub use self::deployment::{Defect, Join};
 pub use self::disk::{DiskFailure, OpKind};
 #[doc(hidden)]
 pub use self::fields::Fields;
@@ -1058,6 +1058,24 @@ columns::faults! {
             asks_for: [Capability::Deployment],
             general: [],
             fields(v): v.target(None, who),
+        }
+    }
+
+    /// The programs of machines have a defect that an operator must learn of.
+    #[non_exhaustive]
+    Defect {
+        /// The machines.
+        who: Target,
+        /// The defect.
+        kind: Defect,
+    } = ["defect"] in Process {
+        Self::Defect { who, .. } => {
+            kind: "defect",
+            is_instant: false,
+            is_in_atlas: false,
+            asks_for: [Capability::Deployment],
+            general: [],
+            fields(v): v.target(Some("who"), who),
         }
     }
 

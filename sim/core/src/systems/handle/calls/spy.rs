@@ -8,6 +8,7 @@ use squall_raft::{Applying, StateMachine};
 use super::Report;
 use super::reports::Effected;
 use crate::systems::handle::host::Sim;
+use crate::systems::handle::store;
 
 #[derive(Clone)]
 pub struct Spy {
@@ -35,7 +36,7 @@ impl StateMachine for Spy {
     }
 
     fn apply_at(&mut self, at: &Applying, command: &[u8]) -> Bytes {
-        let answer = self.inner.apply_at(at, command);
+        let answer = self.inner.apply_at(at, store::spoil(&self.env, at, command).as_deref().unwrap_or(command));
         if self.failure().is_none() {
             let effected = Effected { at: *at, command: Bytes::copy_from_slice(command), answer: answer.clone() };
             Report::Effected(Box::new(effected)).send(&self.env);

@@ -15,6 +15,7 @@ use squall_raft::{Event, Failure, Leadership, LogIndex, NodeId, Overflow, Status
 use super::making::Callee;
 use super::methods::{Method, Promise};
 use super::{MS, Report, Sampler};
+use crate::systems::handle::life::Symptom;
 use crate::systems::handle::process::Local;
 use crate::systems::handle::service::{Member, Via};
 use crate::systems::handle::store::{Command, Verb};
@@ -38,6 +39,7 @@ pub async fn beside(local: Rc<Local>) {
             (streams.leadership, told) = (leadership, at_once(streams.leaderships.next()).flatten());
         }
         let status = member.status();
+        Symptom::of(&status).send(env);
         if let Err(what) = streams.drain().and_then(|()| member.client().map_or(Ok(()), |_| streams.compare(&member, &status))) {
             Report::Contradiction(format!("{what} ({status})")).send(env);
         }

@@ -10,6 +10,7 @@ use squall_raft::types::NodeId;
 
 use super::stream::Connection;
 use super::{lock, position};
+use crate::scenario::Defect;
 
 /// The way in which a balancer picks the backend for a connection. It checks nobody's health.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +43,8 @@ struct Facts {
     balanced: usize,
     /// The machines that run without their process.
     refusing: Vec<NodeId>,
+    /// The present defects of programs.
+    defects: Vec<(NodeId, Defect)>,
     dialled: u64,
     connections: Vec<Weak<Connection>>,
 }
@@ -65,6 +68,15 @@ impl Directory {
     /// Removes an address, a name or a balancer.
     pub fn unbind(&self, address: &str) {
         self.set(address, None);
+    }
+
+    /// Replaces the defects of all programs.
+    pub fn set_defects(&self, defects: Vec<(NodeId, Defect)>) {
+        lock(&self.0).defects = defects;
+    }
+
+    pub(super) fn has_defect(&self, machine: NodeId, defect: Defect) -> bool {
+        lock(&self.0).defects.contains(&(machine, defect))
     }
 
     fn set(&self, address: &str, entry: Option<Entry>) {

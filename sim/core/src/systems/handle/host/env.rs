@@ -18,6 +18,7 @@ use super::tasks::Task;
 use super::{DiskResult, Draw, Host, MS, Own, Queued};
 use crate::disk::annex::Mounted;
 use crate::entropy::v1::below;
+use crate::scenario::Defect;
 
 /// One of so many pieces of work waits for its thread. Each wait costs an event of the world.
 const LATE_WORK_ONE_IN: u64 = 16;
@@ -80,6 +81,12 @@ impl Sim {
         self.0.host.me
     }
 
+    /// Returns whether the machine's program has a defect now.
+    #[must_use]
+    pub fn has(&self, defect: Defect) -> bool {
+        self.0.host.directory.has_defect(self.machine(), defect)
+    }
+
     /// Adds an output of the process behind all earlier ones.
     pub fn emit(&self, own: Own) {
         self.0.host.queue(Queued::Own(own));
@@ -88,6 +95,16 @@ impl Sim {
     /// Waits for some time on the machine's clock.
     pub fn sleep(&self, span_ns: u64) -> impl Future<Output = ()> + Send + Unpin + use<> {
         self.0.host.sleep(span_ns)
+    }
+
+    fn work_after_hang(&self, work: Box<dyn FnOnce() + Send>) {
+        let env = self.clone();
+        self.spawn(async move {
+            while env.has(Defect::Hangs) {
+                env.sleep(50 * MS).await;
+            }
+            work();
+        });
     }
 
     fn work_for(&self, span_ns: u64, work: impl FnOnce() + Send + 'static) {
@@ -123,6 +140,9 @@ impl Env for Sim {
     }
 
     fn work(&self, commands: Range<u64>, work: impl FnOnce() + Send + 'static) {
+        if self.has(Defect::Hangs) {
+            return self.work_after_hang(Box::new(work));
+        }
         let View { host, apply_time_ns, .. } = &*self.0;
         let bits = host.draw(Draw::Work);
         let late_ns = if bits.is_multiple_of(LATE_WORK_ONE_IN) { below(bits, LATE_WORK_NS_MAX) } else { 0 };
@@ -148,6 +168,10 @@ impl Env for Sim {
 
     fn remote(&self, connection: &Stream) -> Option<String> {
         connection.remote()
+    }
+
+    async fn certificate_problem(&self) -> Option<String> {
+        self.has(Defect::Certificate).then(|| "the certificate of this member expires soon".to_owned())
     }
 
     fn disk(&self, op: DiskOp) -> impl Future<Output = DiskResult> + Send {

@@ -74,7 +74,7 @@ impl Life {
         cx.tried(fault, has_begun);
     }
 
-    fn is_whole(&self, cx: &Cx<'_>) -> bool {
+    pub(super) fn is_whole(&self, cx: &Cx<'_>) -> bool {
         let is_fit =
             |it: u64| cx.judge.roster.seat(it).serves && !folders::is_damaged(cx, it) && self.machine(it).slips.is_idle();
         cx.judge.roster.leader().is_some() && self.site.wanted().into_iter().all(is_fit) && self.unfinished(cx).is_none()

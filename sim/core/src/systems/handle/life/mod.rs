@@ -10,6 +10,7 @@
 //! | [`recovery`] | restore and revival |
 //! | [`folders`] | lost folders, slips and strangers |
 //! | [`news`], [`checks`] | the reports that matter here, and their judgement |
+//! | [`symptoms`], [`problems`] | the defects of programs, and the problems that a status must name |
 
 mod checks;
 mod folders;
@@ -18,8 +19,10 @@ mod launch;
 mod members;
 mod news;
 mod orders;
+mod problems;
 mod recovery;
 mod site;
+mod symptoms;
 
 use std::collections::VecDeque;
 
@@ -34,6 +37,8 @@ pub(super) use self::orders::answer;
 pub use self::orders::{Order, Reply};
 pub use self::site::ENTRANCE;
 use self::site::{Place, Site};
+pub(super) use self::symptoms::Health;
+pub use self::symptoms::Symptom;
 use super::hooks::HandleHooks;
 use super::host::Directory;
 use super::{Cx, report};
@@ -41,7 +46,7 @@ use crate::entropy::{Entropy, Owner, Stream};
 use crate::plan::Plan;
 use crate::run::faults::actions::Action;
 use crate::run::sight::position;
-use crate::scenario::{Family, What};
+use crate::scenario::{Defect, Family, What};
 use crate::system::{Notice, Proposal};
 
 /// The kinds of the alarms for the operator's next look, and for the first start of a machine.
@@ -100,6 +105,9 @@ impl HandleHooks {
             Notice::Alarm(START_ALARM, _) => self.start_due(cx),
             Notice::FaultBegins(..) => life.guard_seed(cx),
             Notice::FaultActs(Action::Slip { node, fault, slip }) => life.plan_slip(cx, *node, *fault, slip),
+            Notice::FaultActs(Action::Life { fault, nodes, begins }) if symptoms::defect_of(cx, *fault).is_some() => {
+                self.set_defect(cx, *fault, if *begins { nodes } else { &[] });
+            }
             Notice::FaultActs(Action::Life { fault, begins: false, .. }) => life.end_displacement(cx, *fault),
             Notice::FaultActs(action) => life.waiting.extend(Job::of(action)),
             Notice::Answered(_, report::Reply::Order(reply)) => life.answered(cx, reply),
@@ -116,7 +124,7 @@ impl HandleHooks {
         self.life.read_news(cx);
         match *proposal {
             Proposal::Start(node) => node.0 > cx.plan.nodes || self.life.prepare_start(cx, node.0),
-            Proposal::Restart(node) => !self.life.exited(cx, node.0),
+            Proposal::Restart(node) => !problems::exited_at_panic(cx, node.0) && !self.life.exited(cx, node.0),
             Proposal::DiskFault(_, fault) => self.life.admits(cx, fault),
             Proposal::StopClients | Proposal::End { .. } => true,
         }
@@ -175,6 +183,7 @@ impl Life {
 
     fn look(&mut self, cx: &mut Cx<'_>) {
         self.check_times(cx);
+        self.check_problems(cx);
         if self.site.is_wrong && (cx.now_ns() >= self.site.settings.wrong_until.0 || !cx.is_in_safety_phase()) {
             self.site.is_wrong = false;
             self.site.all().for_each(|machine| self.restart(cx, machine));
@@ -244,6 +253,7 @@ fn calm_despite(cx: &Cx<'_>, is_harmless: &dyn Fn(&What, &[u64]) -> bool) -> u64
     let ends = cx.faults().struck.iter().map(|struck| match &faults[struck.fault].what {
         what if what.family() == Family::Operator || is_harmless(what, &struck.nodes) => 0,
         What::CloneMachine { .. } | What::CutClients(_) => 0,
+        What::Defect { kind, .. } if !matches!(kind, Defect::Panics | Defect::Hangs) => 0,
         // These take effect at any later time.
         What::Message { .. } | What::Bandwidth { .. } | What::BitRot { .. } | What::RotAt { .. } | What::Misdirect { .. } => {
             u64::MAX

@@ -14,6 +14,7 @@ use squall_raft::server::env::Env;
 use squall_raft::{Applying, Consistency, Machine, Raft};
 
 use crate::entropy::v1::Fold;
+use crate::scenario::Defect;
 use crate::systems::handle::calls::Report;
 use crate::systems::handle::host::Sim;
 
@@ -42,12 +43,6 @@ pub enum Verb {
     Mumble,
     /// Cannot be decoded.
     Garble,
-    /// Lets `tend` panic, until the next `MendTend`.
-    BreakTend,
-    MendTend,
-    /// Makes the state unreadable, until the next `MendState`.
-    BreakState,
-    MendState,
 }
 
 /// Values that formats tend to change.
@@ -93,12 +88,23 @@ pub struct Command {
     pub old: Option<String>,
     pub new: String,
     pub odd: Odd,
+    /// Only a program with that defect sets it.
+    pub flaw: Option<Defect>,
 }
 
 impl Command {
     pub fn new(id: u64, verb: Verb) -> Self {
         let odd = if verb == Verb::Garble { Odd::Unreadable } else { Odd::of(id) };
-        Self { id, verb, version: 1 + u32::from(verb == Verb::Refund), key: String::new(), old: None, new: String::new(), odd }
+        Self {
+            id,
+            verb,
+            version: 1 + u32::from(verb == Verb::Refund),
+            key: String::new(),
+            old: None,
+            new: String::new(),
+            odd,
+            flaw: None,
+        }
     }
 }
 
@@ -114,14 +120,17 @@ pub struct State {
     bill: u64,
     odd: Odd,
     ballast: String,
-    breaks_tend: bool,
+    /// The trace of a defect in the last command. No answer and no text has it.
+    flaw: Odd,
 }
 
 impl State {
     /// Carries out a command with the effect that it has in a version.
     pub fn apply(&mut self, command: Command, index: u64, version: u32) -> Answer {
         (self.last, self.commands) = (index, self.commands + 1);
-        if command.odd != Odd::Plain && self.odd != Odd::Unreadable {
+        self.flaw =
+            command.flaw.map_or(Odd::Plain, |flaw| if flaw == Defect::Unreadable { Odd::Unreadable } else { Odd::Maybe(None) });
+        if command.odd != Odd::Plain {
             self.odd = command.odd.clone();
         }
         let mut answer = self.answer(&command);
@@ -139,9 +148,6 @@ impl State {
             Verb::Delete => answer.2 = self.values.remove(&key).is_some(),
             Verb::Refund => self.bill = self.bill.saturating_sub(1),
             Verb::Ballast => self.ballast = ".".repeat(long_bytes(id)),
-            Verb::BreakTend | Verb::MendTend => self.breaks_tend = verb == Verb::BreakTend,
-            Verb::BreakState => self.odd = Odd::Unreadable,
-            Verb::MendState => self.odd = Odd::Plain,
             Verb::Get | Verb::Cas | Verb::Tick | Verb::Recite | Verb::Mumble | Verb::Garble => {}
         }
         answer
@@ -218,11 +224,11 @@ impl<const VERSION: u32> Machine for Store<VERSION> {
     async fn tend<E: Env>(raft: Raft<Self, E>) {
         let env = (raft.env() as &dyn Any).downcast_ref::<Sim>().expect("only the simulator starts this machine");
         loop {
-            let look = raft.read_with(Consistency::Local, |store| (store.0.breaks_tend, store.0.commands % 4 == 1));
-            let (panics, is_due) = look.await.unwrap_or_default();
+            let look = raft.read_with(Consistency::Local, |store| store.0.commands % 4 == 1);
+            let (is_due, panics) = (look.await.unwrap_or_default(), env.has(Defect::Tend));
             Report::Tends { version: VERSION, panics }.send(env);
             if panics {
-                resume_unwind(Box::new("a command has broken it"));
+                resume_unwind(Box::new(super::PANIC));
             }
             if is_due && raft.status().is_leader() {
                 _ = raft.apply(Command::new(env.entropy() | 255, Verb::Tick)).await;

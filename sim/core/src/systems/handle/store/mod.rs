@@ -18,9 +18,12 @@ use squall_raft::{Applying, BuildError, Raft};
 use self::machine::{Answer, Brief, State, Store};
 pub use self::machine::{Command, Odd, Verb, long_bytes};
 use super::calls::Sampler;
+use super::host::Sim;
+use super::life::Symptom;
 use super::service::{Broken, Member, Reference, Script, Service, Start, Task, Work};
 use crate::plan;
 use crate::run::clients::kv;
+use crate::scenario::Defect;
 use crate::system::Turn;
 
 type Old = Store<1>;
@@ -38,6 +41,22 @@ impl Command {
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         New::command(bytes)
     }
+}
+
+/// The words of a command that panics.
+pub const PANIC: &str = "this program has a defect";
+
+/// The defects that a command leaves in the state. The first one hides the second.
+pub const FLAWS: [Defect; 2] = [Defect::Unreadable, Defect::Diverges];
+
+/// The command that a program with a defect carries out in the place of the right one.
+pub fn spoil(env: &Sim, at: &Applying, command: &[u8]) -> Option<Bytes> {
+    if env.has(Defect::Panics) {
+        Symptom::Panics(at.index).send(env);
+        std::panic::resume_unwind(Box::new(PANIC));
+    }
+    let flaw = Some(FLAWS.into_iter().find(|flaw| env.has(*flaw))?);
+    Some(Command { flaw, ..Command::decode(command)? }.encode())
 }
 
 /// The store as typed calls see it. Its values stay bytes, but must be readable.

@@ -120,6 +120,10 @@ impl Calm {
         self.from_ns = self.from_ns.max(ns.saturating_add(excuse_ns));
     }
 
+    pub const fn end(&mut self) {
+        self.from_ns = u64::MAX;
+    }
+
     /// Returns whether nothing has disturbed a cluster since a time, and all its members serve.
     pub fn is_calm(&self, since_ns: u64, (cluster, origin): Cluster, roster: &Roster) -> bool {
         let serves = |id| roster.machine_of(cluster, id).is_some_and(|machine| roster.seat(machine).serves);
