@@ -69,6 +69,7 @@ pub const EDGES: &[Edge] = &[
         &[Ban::Floats, Ban::Threads],
         "those texts become floats again; errors that serde drops are collected, during one call",
     ),
+    ("sim/core/src/run/record/logs.rs", &[Ban::Threads], "a log line finds its node, during one call"),
     (
         "sim/core/src/systems/protocol/tasks.rs",
         &[Ban::Threads],

@@ -11,6 +11,7 @@ use serde::Serialize;
 use super::arguments::Replay;
 use super::program::program;
 use super::{Refused, USAGE, diff, output, run, terminal};
+use crate::run::record::logs;
 use crate::campaign::single::{How, Judged};
 use crate::campaign::verdict::Verdict;
 use crate::plan::Plan;
@@ -186,8 +187,7 @@ fn trace(
     let (from_ns, until_ns) = (arguments.from.unwrap_or(0), arguments.until.unwrap_or(u64::MAX));
     let tracer = Tracer::new(plan, out, from_ns, until_ns).only(filter(arguments)).with_state(state);
     // A panic in the system under test ends the trace early. A run that never ends has no trace. Both were judged already.
-    let tracer = program().system.watch(plan, how, tracer)?;
-    Ok(tracer.map_or(Ok(()), |tracer| tracer.finish().map(drop)))
+    logs::keeping(true, || Ok(program().system.watch(plan, how, tracer)?.map_or(Ok(()), |tracer| tracer.finish().map(drop))))
 }
 
 fn show(replayed: &Replayed, story: &[String]) {

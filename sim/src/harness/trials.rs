@@ -28,6 +28,7 @@ use crate::system::Cause;
 pub(super) fn main(command: &'static str) -> ExitCode {
     panics::keep_quiet();
     shell::set_command(command);
+    crate::cli::logging::install_subscriber(false);
     let arguments = Arguments::from_args();
     match trials() {
         Ok(trials) => libtest_mimic::run(&arguments, trials).exit_code(),

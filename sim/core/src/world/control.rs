@@ -13,6 +13,7 @@ use super::event::{Observer, WorldEvent};
 use super::node::{Call, Packet};
 use super::settings::{ClientId, RequestHandle, Status};
 use super::{Field, World};
+use crate::run::record::logs::Origin;
 use crate::clock::{Clock, RATE_PPM_MAX, RATE_PPM_MIN};
 use crate::disk::{Disk, DiskFault, DiskWeather, FaultOutcome};
 use crate::entropy::v1::{between, mix};
@@ -31,7 +32,9 @@ impl<P: Process> World<P> {
         let boot = self.next_boot(at);
         self.trace.emit_slowly(self.now_ns, observer, WorldEvent::Booted { node, boot });
         let config = self.nodes[at].config.clone();
+        let origin = Origin { node: node.0, at_ns: self.now_ns }.enter();
         self.nodes[at].process = Some(P::boot(config, boot, &mut self.effects));
+        drop(origin);
         self.carry_out(at, observer);
         self.arm(at);
         true

@@ -13,6 +13,7 @@ use super::event::{DropReason, Observer, WorldEvent};
 use super::node::{Armed, Call, Packet, sending};
 use super::settings::{ClientId, RequestHandle};
 use super::{Field, World};
+use crate::run::record::logs::Origin;
 use crate::entropy::v1::mix;
 use crate::events::What;
 use crate::network::{Fate, Passage};
@@ -24,6 +25,7 @@ impl<P: Process> World<P> {
         let node = &mut self.nodes[at];
         let now = node.clock.local(self.now_ns);
         if let Some(process) = &mut node.process {
+            let _origin = Origin { node: node.id.0, at_ns: self.now_ns }.enter();
             process.handle(now, input, &mut self.effects);
         }
         self.carry_out(at, observer);
