@@ -11,10 +11,11 @@ use serde::Serialize;
 use super::arguments::Replay;
 use super::program::program;
 use super::{Refused, USAGE, diff, output, run, terminal};
-use crate::run::record::logs;
 use crate::campaign::single::{How, Judged};
 use crate::campaign::verdict::Verdict;
 use crate::plan::Plan;
+use crate::run::finish::HANDLES;
+use crate::run::record::logs;
 use crate::run::record::state_at::StateAt;
 use crate::run::record::trace::{Filter, Tracer};
 use crate::scenario::Mark;
@@ -206,8 +207,11 @@ fn show(replayed: &Replayed, story: &[String]) {
             None => "",
         };
         eprintln!("trace hash {}{same}; {} events, {} operations", hex(outcome.hash), outcome.events, outcome.operations);
-        if !outcome.inexpressible.is_empty() {
-            let ignored: Vec<&str> = outcome.inexpressible.keys().copied().collect();
+        let ignored: Vec<&str> = outcome.inexpressible.keys().copied().filter(|what| *what != HANDLES).collect();
+        if outcome.inexpressible.contains_key(HANDLES) {
+            eprintln!("this run has {}", super::summary::BARE_NODES);
+        }
+        if !ignored.is_empty() {
             eprintln!("{} cannot do: {}", program().lacking(&format!("the arena {}", replayed.judged.arena)), ignored.join(", "));
         }
         if outcome.marks.contains_key(&Mark::OlderReleaseLeftBehind) {
@@ -220,7 +224,8 @@ fn show(replayed: &Replayed, story: &[String]) {
     match failure {
         None => eprintln!("{}", replayed.judged.verdict().name()),
         Some(failure) => {
-            eprintln!("{} is violated: {}", failure.property, super::brief::times(&failure.message));
+            let (what, message) = failure.headed();
+            eprintln!("{what} is violated: {}", super::brief::times(message));
             eprint!("{}", super::failures::evidence(&replayed.judged, story));
         }
     }

@@ -1,6 +1,8 @@
 //! The test target of a user, as a user meets it. This program starts itself as that target, in a folder of its own.
 
+mod applications;
 mod drawing;
+mod jobs;
 mod protocols;
 mod raw_node;
 mod systems;
@@ -267,6 +269,14 @@ fn main() -> ExitCode {
     let trials = trials![
         a_failure_is_recorded_replayed_and_a_regression_test_from_then_on,
         a_model_judges_the_answers,
+        applications::the_queue_of_the_guide_passes_and_shows_its_own_things,
+        applications::a_rule_across_members_finds_a_deposed_worker,
+        applications::the_record_of_an_async_client_shrinks,
+        applications::service_code_must_keep_the_promises_of_apply,
+        applications::two_versions_meet,
+        applications::terms_are_real_unless_bare_nodes_serve,
+        applications::replicas_differ_in_a_field_that_no_answer_shows,
+        applications::an_open_record_excuses_only_its_own_rule,
         drawing::most_receipts_are_valid_in_each_form,
         drawing::a_record_with_a_stale_receipt_shrinks_and_replays,
         drawing::types_that_serde_does_not_describe_are_drawn,

@@ -73,6 +73,7 @@ pub fn main(system: &str) -> ExitCode {
         (*sum, 0)
     };
     match system {
+        _ if system.starts_with("app") => crate::applications::main(system),
         "plain" => sum.main(),
         "model" => sum.model(0, model).main(),
         "invariant" => {

@@ -115,8 +115,7 @@ pub trait Replicated: Sized + 'static {
         None
     }
 
-    /// The command of a [`Machine`] in some bytes.
-    #[doc(hidden)]
+    /// Undoes [`Self::encode`], so that a simulator can show and check any command. The default cannot.
     fn command(_bytes: &[u8]) -> Option<Self::Command> {
         None
     }

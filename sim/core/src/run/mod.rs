@@ -177,8 +177,9 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// If the system rejects the plan's settings.
     #[inline(never)]
     pub(crate) fn boot(plan: Arc<Plan>, system: &S, how: How, observer: &mut Watcher<'_, S>) -> Result<Self, SettingsError> {
+        let system = system.for_run(&plan);
         let setup = system.set_up(plan, how, Abilities::of::<_, A>())?;
-        Ok(Self::assemble(system.clone(), setup, how.options, observer))
+        Ok(Self::assemble(system, setup, how.options, observer))
     }
 
     /// Puts a run together, and begins it.

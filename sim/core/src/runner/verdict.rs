@@ -119,6 +119,17 @@ pub struct Failure {
     pub evidence: Vec<String>,
 }
 
+impl Failure {
+    /// The name of what is violated, and the rest of the message. A user's own check has its name in quotes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn headed(&self) -> (&str, &str) {
+        let own = self.message.strip_prefix("check ").filter(|rest| rest.starts_with('"'));
+        let parts = own.and_then(|own| Some(own.split_at(own.find("\": ")? + 1)));
+        parts.map_or((self.property.name(), &self.message), |(name, rest)| (name, &rest[2..]))
+    }
+}
+
 /// The result of a run, before it is compared with the expectation.
 #[derive(Clone, Copy, Debug)]
 pub enum Did<'a> {

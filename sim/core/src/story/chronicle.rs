@@ -28,6 +28,9 @@ const EVENTS_MAX: usize = 120_000;
 /// The most characters of an event.
 const TEXT_MAX: usize = 240;
 
+/// The same for a line of a state.
+const STATE_MAX: usize = 2_000;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum Kind {
@@ -131,7 +134,7 @@ impl Chronicle {
 #[doc(hidden)]
 pub struct Chronicler {
     until_ns: u64,
-    with_states: bool,
+    pub(crate) with_states: bool,
     clients: Clients,
     causes: Causes,
     /// Each entry with the number of its cause.
@@ -228,7 +231,7 @@ impl<P: Described> Observer<P> for Chronicler {
             let Some((last, _)) = self.events.iter_mut().rev().take(count).find(|(entry, _)| entry.node == node) else { return };
             let lines =
                 NodeState { node, status: look.status, view: look.process.and_then(|process| process.view(None)) }.lines();
-            let state = Vec::from_iter(lines.iter().map(|line| cut(line, 2 * TEXT_MAX))).join("\n");
+            let state = Vec::from_iter(lines.iter().map(|line| cut(line, STATE_MAX))).join("\n");
             last.state = (self.states.insert(node, state.clone()).as_ref() != Some(&state)).then_some(state);
         });
     }

@@ -129,6 +129,12 @@ pub trait System: Clone + Send + 'static {
     /// False if a process cannot be cloned. A branch of a run then repeats its past.
     const CLONES: bool = true;
 
+    /// A copy for one run. It shares no state with other runs.
+    #[must_use]
+    fn for_run(&self, plan: &Plan) -> Self {
+        self.clone()
+    }
+
     /// Prepares a run.
     ///
     /// # Errors

@@ -70,14 +70,19 @@ impl Guard {
     }
 
     fn watch<T>(&self, what: &'static str, call: impl FnOnce() -> T) -> Option<T> {
+        self.during(what, || catch_unwind(AssertUnwindSafe(call))).ok()
+    }
+
+    /// Names an endless loop in some work, but none of its panics. The work may make further calls.
+    pub fn during<T>(&self, what: &'static str, work: impl FnOnce() -> T) -> T {
         let note = |what| {
             let calls = &mut *self.calls();
-            *calls = (calls.0 + 1, what);
+            std::mem::replace(calls, (calls.0 + 1, what)).1
         };
-        note(Some(what));
-        let returned = catch_unwind(AssertUnwindSafe(call));
-        note(None);
-        returned.ok()
+        let outer = note(Some(what));
+        let returned = work();
+        note(outer);
+        returned
     }
 
     /// Passes on the panic of a call, with the name of the user's system.

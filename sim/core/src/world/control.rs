@@ -13,12 +13,12 @@ use super::event::{Observer, WorldEvent};
 use super::node::{Call, Packet};
 use super::settings::{ClientId, RequestHandle, Status};
 use super::{Field, World};
-use crate::run::record::logs::Origin;
 use crate::clock::{Clock, RATE_PPM_MAX, RATE_PPM_MIN};
 use crate::disk::{Disk, DiskFault, DiskWeather, FaultOutcome};
 use crate::entropy::v1::{between, mix};
 use crate::events::What;
 use crate::network::{Link, LinkWeather, Passage};
+use crate::run::record::logs::Origin;
 
 /// The range of a boot's first clock time. It is drawn per boot, so that a time of one boot has no meaning in another.
 pub(crate) const CLOCK_ORIGIN_NS: (u64, u64) = (1_000_000_000, 1 << 44);

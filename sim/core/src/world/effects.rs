@@ -13,10 +13,10 @@ use super::event::{DropReason, Observer, WorldEvent};
 use super::node::{Armed, Call, Packet, sending};
 use super::settings::{ClientId, RequestHandle};
 use super::{Field, World};
-use crate::run::record::logs::Origin;
 use crate::entropy::v1::mix;
 use crate::events::What;
 use crate::network::{Fate, Passage};
+use crate::run::record::logs::Origin;
 
 impl<P: Process> World<P> {
     /// Hands an input to a process and carries out the resulting effects. The node must be up.

@@ -19,6 +19,8 @@ use crate::server::requests::gate::{Check, Gate, Passage};
 use crate::status::{Gossip, Status};
 use crate::types::{LocalTime, LogIndex, NodeId};
 
+const WAITING: &str = "they wait until all members are upgraded";
+
 /// Finishes the fingerprint of a state, without the state machine.
 pub type Sample = Box<dyn FnOnce() -> Result<u64, String> + Send>;
 
@@ -118,12 +120,17 @@ impl Board {
     pub(in crate::server::handle) fn allow_snapshot(&self, format: Result<Format, &String>) -> bool {
         let refusal = match format {
             Ok(format) if self.allows(Level { format, ..self.own }) || mutant!(U05) => None,
-            Ok(_) => Some("they wait until all members are upgraded".to_owned()),
+            Ok(_) => Some(WAITING.to_owned()),
             Err(why) => Some(format!("the state cannot be encoded and decoded again ({why}); correct its type")),
         };
         let facts = &mut *lock(&self.facts);
         facts.snapshot_refusal = refusal;
         facts.snapshot_refusal.is_none()
+    }
+
+    /// The reason why the last snapshot was refused, if it lies in the state itself.
+    pub fn state_fault(&self) -> Option<String> {
+        lock(&self.facts).snapshot_refusal.clone().filter(|why| why != WAITING)
     }
 
     fn allows(&self, needed: Level) -> bool {

@@ -15,6 +15,10 @@ use crate::system::{Caught, Cause, HISTORY, Hooks, Judging, System, WrongAnswer}
 /// Up to this many operations in flight on one key, a search may explore as many configurations as the options say.
 const IN_FLIGHT: u64 = 64;
 
+/// The key of [`Outcome::inexpressible`] for a run in which a user's state machine had bare nodes.
+#[doc(hidden)]
+pub const HANDLES: &str = "handles";
+
 /// The result of a run.
 #[derive(Clone, Debug)]
 pub struct Outcome {

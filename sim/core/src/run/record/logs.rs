@@ -20,7 +20,7 @@ thread_local! {
 }
 
 /// The node whose code runs, and the time.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub struct Origin {
     pub node: u64,
     pub at_ns: u64,

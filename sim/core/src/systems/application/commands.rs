@@ -23,6 +23,8 @@ pub struct Commands<C> {
 pub struct Values {
     pub examples: Vec<Value>,
     pub are_small: bool,
+    /// The names of the operations that are async functions.
+    pub clients: Vec<String>,
 }
 
 impl<C> Default for Commands<C> {

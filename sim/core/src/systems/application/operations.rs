@@ -24,6 +24,8 @@ const SAMPLES: usize = 20;
 /// Sets the streams for commands apart from those that draw the clients' times.
 const STREAMS: u64 = 1 << 32;
 
+const CLIENT_SEED_MAX: u64 = 999_999;
+
 const WEIGHT_MAX: u64 = 1_000_000;
 
 /// The choices with references in one planned text.
@@ -61,6 +63,12 @@ impl Operations {
                 written.push(command);
             }
             all.push((name, are_queries));
+        }
+        for name in &commands.values().clients {
+            if all.iter().any(|(known, _)| known == name) {
+                return Err(format!("found the client {name:?}, expected a name that no other operation has"));
+            }
+            all.push((name.clone(), false));
         }
         if all.iter().all(|(_, is_query)| *is_query) {
             return Err("found no operation that changes the state, expected at least one".to_owned());
@@ -115,6 +123,10 @@ impl Operations {
             for operation in &mut client.operations {
                 let (mut name, mut text) = (pick(operation.op == Op::Get, draw), String::new());
                 for choices in 0..=CHOICES_MAX {
+                    if commands.values().clients.iter().any(|client| client == name) {
+                        text = format!("@{name} {}", draw.between(0, CLIENT_SEED_MAX));
+                        break;
+                    }
                     let drawn = || commands.draw(name, draw).unwrap_or_else(|why| panic!("{why}"));
                     let command = guard.call("while a command is drawn", drawn);
                     let reuses = choices < CHOICES_MAX && !commands.is_given(name);
@@ -203,6 +215,12 @@ pub(crate) fn split(
 /// The text of a planned command.
 pub(super) fn command(operation: &Operation) -> &str {
     if let Op::Put(value) = &operation.op { value.tag() } else { "" }
+}
+
+/// The name and the seed of a planned call of an async client, such as `@Work 17`.
+pub(super) fn client(planned: &str) -> Option<(&str, u64)> {
+    let (name, seed) = planned.strip_prefix('@')?.rsplit_once(' ')?;
+    Some((name, seed.parse().ok()?))
 }
 
 /// Checks that each operation of a record or a script is still a command of the state machine.

@@ -14,8 +14,10 @@ use super::value::{Value, difference};
 use crate::runner::single::{Answers, How, Probe, Ran};
 use crate::runner::verdict::of_violation;
 use crate::scenario::Expect;
-use crate::system::{Caught, Symptom, Template};
+use crate::system::{Caught, Cause, Symptom, Template};
 use crate::systems::guard::{DETERMINISM, Guard};
+
+const COPIES_DIFFER: &str = "two copies with the same commands differ";
 
 const COPIES_MAX: usize = 24;
 
@@ -51,6 +53,11 @@ impl<'a> Review<'a> {
         Self { code, guard, log: guard.take_log() }
     }
 
+    /// Returns whether a failure is the nondeterminism that a review finds.
+    pub fn has_found(cause: &Cause) -> bool {
+        cause.symptom == Symptom::Rule(Template::of(COPIES_DIFFER))
+    }
+
     /// Adds the findings to a verdict.
     pub fn amend(&self, ran: &mut Ran, how: How) {
         ran.answers = self.answers();
@@ -74,7 +81,7 @@ impl<'a> Review<'a> {
 
     fn answers(&self) -> Answers {
         let mut answers = Answers::new();
-        for step in &self.log {
+        for step in self.log.iter().filter(|step| !step.answer.is_empty()) {
             let kind = Value::parse(&step.answer).map_or_else(|_| NO_ANSWER.to_owned(), |answer| answer.kind());
             *answers.entry(step.operation()).or_default().entry(kind).or_default() += 1;
         }
@@ -98,7 +105,7 @@ impl<'a> Review<'a> {
         let (end, details) = self.first_difference(count, &self.log, 32.max(self.log.len() / 8))?;
         let details = self.first_difference(COPIES_MAX, &self.log[..=end], 1).map_or(details, |(_, details)| details);
         let details = format!("{details}; look at {}: {DETERMINISM}", self.guard.name);
-        Some(self.caught(Property::Nondeterminism, "two copies with the same commands differ", &details))
+        Some(self.caught(Property::Nondeterminism, COPIES_DIFFER, &details))
     }
 
     fn first_difference(&self, count: usize, log: &[Step], states_every: usize) -> Option<(usize, String)> {

@@ -9,12 +9,14 @@ use squall_checkers::violation::Property;
 use squall_raft::applier::erased::AnyMachine;
 use squall_raft::server::handle::Replicated;
 use squall_raft::types::{LogIndex, Term};
-use squall_raft::{Applying, StateMachine};
+use squall_raft::{Applying, BuildError, Raft, StateMachine};
 
 use super::commands::{Commands, Drawn};
 use super::value;
 use crate::disk::Volume;
 use crate::runner::panics;
+use crate::systems::handle::host::Sim;
+use crate::systems::handle::service::{Broken, Member, Start, Task};
 
 /// The text for a query that the state machine does not answer in the present state.
 pub(super) const NO_ANSWER: &str = "no answer";
@@ -25,6 +27,7 @@ pub trait Testable: Replicated<Command: Serialize + DeserializeOwned, Answer: Se
 impl<M: Replicated<Command: Serialize + DeserializeOwned, Answer: Serialize>> Testable for M {}
 
 type Open<M> = Box<dyn Fn(Volume) -> Result<<M as Replicated>::Inner, String> + Send + Sync>;
+type Wrap = Box<dyn FnOnce(AnyMachine) -> AnyMachine + Send>;
 type Make<T> = Box<dyn Fn() -> T + Send + Sync>;
 type Check<M> = Box<dyn FnMut(&<M as Replicated>::Command, &<M as Replicated>::Answer) -> Result<(), String>>;
 type Step<M> = Box<dyn FnMut(<M as Replicated>::Command) -> <M as Replicated>::Answer>;
@@ -37,6 +40,8 @@ pub struct Rules<M: Testable> {
     pub commands: Commands<M::Command>,
     /// Writes a state, if its type can be written.
     pub state: Option<fn(&M::State) -> String>,
+    /// The name that folders and clusters keep.
+    pub name: String,
     open: Open<M>,
     has_files: bool,
     pub model: Option<Make<Step<M>>>,
@@ -46,12 +51,12 @@ pub struct Rules<M: Testable> {
 }
 
 impl<M: Testable> Rules<M> {
-    pub fn new(open: Open<M>, has_files: bool) -> Self {
+    pub fn new(name: &str, open: Open<M>, has_files: bool) -> Self {
         let (commands, state, model, checks, invariants, marks) = Default::default();
-        Self { commands, state, open, has_files, model, checks, invariants, marks }
+        Self { commands, state, name: name.to_owned(), open, has_files, model, checks, invariants, marks }
     }
 
-    fn start(&self, volume: Volume) -> M::Inner {
+    fn opened(&self, volume: Volume) -> M::Inner {
         (self.open)(volume).unwrap_or_else(|why| panics::raise(format!("the state machine cannot open its files: {why}")))
     }
 }
@@ -75,26 +80,43 @@ pub trait Code: Send + Sync {
     /// A state machine for a node.
     fn replica(&self, volume: Volume) -> AnyMachine;
 
+    /// Starts a member whose state machine has a wrapper.
+    fn start<'a>(&self, start: Start<'a>, volume: Volume, wrap: Wrap) -> Task<'a, Result<Member, BuildError>>;
+
+    /// Returns whether the state machine has a `tend` of its own.
+    fn tends(&self) -> bool;
+
+    /// The reason why a [replica](Self::replica) could not save its state. `None` if it only waits for older members.
+    fn state_fault(&self, machine: &AnyMachine) -> Option<String>;
+
+    /// The text of a command, if its bytes tell it.
+    fn command(&self, bytes: &[u8]) -> Option<String>;
+
     /// Returns whether the state machine uses its volume.
     fn has_files(&self) -> bool;
 
     /// A state machine and a model that have applied nothing.
-    fn fresh(&self) -> Box<dyn Reference + '_>;
+    fn fresh(&self) -> Box<dyn Judge + '_>;
 }
 
-/// Follows the log of a run, and knows the right answers.
-pub trait Reference {
-    /// Carries out a command at its entry, or a query. Compares the answer if a client got one, and adds the marks that it reaches.
+/// A broken rule, behind its name if it has one.
+type Breach = (Option<String>, Broken);
+
+/// A state machine with the user's model, checks, invariants and marks.
+pub trait Judge {
+    fn machine(&self) -> &AnyMachine;
+
+    /// Carries out a command at its entry, or else a query, and adds the marks that it reaches. Returns the answer.
     fn step(
         &mut self,
-        entry: Option<u64>,
-        command: &str,
-        answer: Option<&str>,
+        entry: Option<Applying>,
+        bytes: &[u8],
+        text: &str,
         marks: &mut BTreeSet<String>,
-    ) -> Result<(), (Property, String)>;
+    ) -> (String, Option<Breach>);
 }
 
-/// The place that a state machine is told. The judge does not know the terms of entries, so all have the first one.
+/// The place that a state machine is told on bare nodes. Their judge does not know the terms of entries, so all have the first one.
 pub(super) const fn place(index: LogIndex) -> Applying {
     Applying::new(index, Term(1))
 }
@@ -127,64 +149,98 @@ impl<M: Testable> Code for Rules<M> {
     }
 
     fn replica(&self, volume: Volume) -> AnyMachine {
-        AnyMachine::new(self.start(volume))
+        AnyMachine::new(self.opened(volume))
+    }
+
+    fn start<'a>(&self, start: Start<'a>, volume: Volume, wrap: Wrap) -> Task<'a, Result<Member, BuildError>> {
+        Box::pin(start.of(Raft::<M>::builder_with("", &self.name, self.opened(volume)).wrap(wrap)))
+    }
+
+    fn state_fault(&self, machine: &AnyMachine) -> Option<String> {
+        match machine.downcast_ref().and_then(M::surveyed) {
+            Some(typed) => typed.board().state_fault(),
+            None => self.has_files.then(|| "`save` returns no part".to_owned()),
+        }
+    }
+
+    fn tends(&self) -> bool {
+        // The future of the default holds no handle.
+        const fn holds<R, F>(_: fn(R) -> F) -> bool {
+            size_of::<F>() > 1
+        }
+        holds(M::tend::<Sim>)
+    }
+
+    fn command(&self, bytes: &[u8]) -> Option<String> {
+        M::command(bytes).map(|command| value::text(&command))
     }
 
     fn has_files(&self) -> bool {
         self.has_files
     }
 
-    fn fresh(&self) -> Box<dyn Reference + '_> {
+    fn fresh(&self) -> Box<dyn Judge + '_> {
         let checks = self.checks.iter().map(|(_, make)| make()).collect();
-        Box::new(Copy { rules: self, machine: self.start(Volume::new()), checks, model: self.model.as_ref().map(|make| make()) })
+        Box::new(Checked {
+            rules: self,
+            machine: self.replica(Volume::new()),
+            checks,
+            model: self.model.as_ref().map(|make| make()),
+        })
     }
 }
 
-/// A copy of the state machine that meets no faults.
-struct Copy<'a, M: Testable> {
+struct Checked<'a, M: Testable> {
     rules: &'a Rules<M>,
-    machine: M::Inner,
+    machine: AnyMachine,
     checks: Vec<Check<M>>,
     model: Option<Step<M>>,
 }
 
-impl<M: Testable> Reference for Copy<'_, M> {
+impl<M: Testable> Judge for Checked<'_, M> {
+    fn machine(&self) -> &AnyMachine {
+        &self.machine
+    }
+
     fn step(
         &mut self,
-        entry: Option<u64>,
-        command: &str,
-        answer: Option<&str>,
+        entry: Option<Applying>,
+        bytes: &[u8],
+        text: &str,
         marks: &mut BTreeSet<String>,
-    ) -> Result<(), (Property, String)> {
-        let command = || parse::<M>(command).expect("a client has sent it");
-        let bytes = M::encode(command()).expect("a client has sent it");
-        let own = M::decode(match entry {
-            Some(index) => StateMachine::apply_at(&mut self.machine, &place(LogIndex(index)), &bytes),
-            None => StateMachine::query(&self.machine, &bytes),
-        })
-        .ok();
-        let state = M::state(&self.machine).filter(|_| entry.is_some());
-        let broken = state.and_then(|state| self.rules.invariants.iter().find(|(_, holds)| !holds(state)));
-        if let Some((name, _)) = broken {
-            return Err((Property::StateMachineSafety, format!("breaks the invariant {name:?}")));
+    ) -> (String, Option<Breach>) {
+        let answer = M::decode(match &entry {
+            Some(at) => self.machine.apply_at(at, bytes),
+            None => self.machine.query(bytes),
+        });
+        let written = answer.as_ref().map_or_else(|_| NO_ANSWER.to_owned(), value::text);
+        let mut breach = entry.and_then(|_| self.broken_invariant());
+        if breach.is_none() && (self.model.is_some() || !self.checks.is_empty() || !self.rules.marks.is_empty()) {
+            let command = M::command(bytes).or_else(|| parse::<M>(text).ok());
+            let command = command.expect("found a command that no client has planned, expected `Replicated::command` to read it");
+            breach = answer.ok().and_then(|answer| self.failed_check(&command, &answer, marks));
+            breach = breach.or_else(|| self.other_answer(command, &written));
         }
-        if let (Some(own), false) = (&own, self.rules.marks.is_empty() && self.checks.is_empty()) {
-            let command = command();
-            for ((name, _), check) in self.rules.checks.iter().zip(&mut self.checks) {
-                check(&command, own).map_err(|why| (Property::Linearizability, format!("fails the check {name:?}: {why}")))?;
-            }
-            marks.extend(
-                self.rules.marks.iter().filter(|(_, is_reached)| is_reached(&command, own)).map(|(name, _)| name.clone()),
-            );
-        }
-        let (right, by) = match &mut self.model {
-            Some(step) => (Some(step(command())), "the model"),
-            None => (own, "a fresh copy of the state machine"),
-        };
-        let right = right.map_or_else(|| NO_ANSWER.to_owned(), |right| value::text(&right));
-        match answer.filter(|answer| *answer != right) {
-            Some(wrong) => Err((Property::Linearizability, format!("got the answer {wrong}, but {by} answers {right}"))),
-            None => Ok(()),
-        }
+        (written, breach)
+    }
+}
+
+impl<M: Testable> Checked<'_, M> {
+    fn broken_invariant(&self) -> Option<Breach> {
+        let state = M::state(self.machine.downcast_ref()?)?;
+        let (name, _) = self.rules.invariants.iter().find(|(_, holds)| !holds(state))?;
+        Some((Some(name.clone()), (Property::StateMachineSafety, format!("breaks the invariant {name:?}"))))
+    }
+
+    fn failed_check(&mut self, command: &M::Command, answer: &M::Answer, marks: &mut BTreeSet<String>) -> Option<Breach> {
+        marks.extend(self.rules.marks.iter().filter(|(_, is_reached)| is_reached(command, answer)).map(|(name, _)| name.clone()));
+        let mut checks = self.rules.checks.iter().zip(&mut self.checks);
+        let (name, why) = checks.find_map(|((name, _), check)| Some((name, check(command, answer).err()?)))?;
+        Some((Some(name.clone()), (Property::Linearizability, format!("fails the check {name:?}: {why}"))))
+    }
+
+    fn other_answer(&mut self, command: M::Command, answer: &str) -> Option<Breach> {
+        let right = Some(value::text(&self.model.as_mut()?(command))).filter(|right| right != answer)?;
+        Some((None, (Property::Linearizability, format!("got the answer {answer}, but the model answers {right}"))))
     }
 }

@@ -64,6 +64,7 @@ impl Judge {
             }
             _ => {}
         }
+        self.calls.service.event(event);
         self.calls.event(at, event, &self.roster, &mut self.sight);
         self.sight.event(at_ns, event);
         if let (WorldEvent::Halted { .. }, Some(gave_up)) = (event, self.sight.halted.last_mut()) {
@@ -80,6 +81,7 @@ impl Judge {
         self.roster.reported(node, report);
         match report {
             Report::Node(observation) => self.observed(at, observation),
+            Report::Own(_, caught) if self.sight.watch.checks => self.sight.found(caught.clone()),
             Report::Part { is_sent: true } => self.sight.happened(Event::SnapshotPartSent, node),
             Report::Part { is_sent: false } => self.sight.happened(Event::SnapshotPartReceived, node),
             _ => {}

@@ -108,6 +108,10 @@ impl System for Handles {
     const HAS_OUTSIDE: bool = true;
     const CLONES: bool = false;
 
+    fn for_run(&self, plan: &Plan) -> Self {
+        self.service.for_run(plan).map_or_else(|| self.clone(), |service| Self { service })
+    }
+
     fn set_up(&self, mut plan: Arc<Plan>, how: How, _: Abilities) -> Result<Setup<Self>, SettingsError> {
         // Wrong settings are an error of the plan, and no failure of a start.
         settings::engine(&plan, 1)?;

@@ -91,7 +91,15 @@ impl Local {
         let stores = OwnStores { log: launch.log_store, snapshots: launch.snapshot_store };
         let env = self.env.open(config.annex.clone(), stores).await.map_err(|error| BuildError::Folder(error.to_string()))?;
         let env = env.with_apply_time((plan.engine.apply_time.low.0, plan.engine.apply_time.high.0));
-        config.service.start(Start { config, env, boot: self.boot.number, tap: Box::new(Reporter::new(self.env.clone())) }).await
+        config
+            .service
+            .start(Start {
+                config,
+                env,
+                boot: self.boot.number,
+                tap: Box::new(Reporter::new(self.env.clone(), Arc::clone(&self.config.service))),
+            })
+            .await
     }
 
     /// The `main` of a machine.
@@ -102,7 +110,7 @@ impl Local {
         };
         self.report(Report::Serves);
         let exit = async { self.exit(Exit::Ended(member.ended().await)) };
-        tokio::join!(biased; calls::beside(Rc::clone(&self)), exit);
+        tokio::join!(biased; calls::beside(Rc::clone(&self)), exit, self.config.service.beside(member.clone()));
     }
 
     async fn answer(self: Rc<Self>, to: RequestId, request: Request) {
@@ -138,7 +146,7 @@ impl Program {
                 Out::Own(effect) => effect,
             });
         };
-        panics::without_catching(|| self.runtime.run(now, &mut push));
+        panics::without_catching(|| self.local.config.service.step(&mut || self.runtime.run(now, &mut push)));
     }
 
     fn ask(&mut self, id: RequestId, request: Request) {
@@ -201,7 +209,7 @@ impl Described for Program {
     fn gist(report: &Report) -> Gist {
         match report {
             Report::Node(observation) => Node::<Kv>::gist(observation),
-            Report::Is { .. } | Report::Members(..) | Report::Serves | Report::Exits(_) => Gist::Rare,
+            Report::Is { .. } | Report::Own(..) | Report::Members(..) | Report::Serves | Report::Exits(_) => Gist::Rare,
             Report::Voted { .. } | Report::Promised { .. } | Report::Part { .. } | Report::Symptom(_) | Report::Call(_) => {
                 Gist::Routine
             }

@@ -12,6 +12,7 @@ use squall_raft::types::{ClusterId, NodeId};
 
 use super::errands::Errand;
 use super::{calls, life};
+use crate::system::Caught;
 
 /// A request to a program.
 #[derive(Clone, Debug)]
@@ -64,9 +65,18 @@ pub enum Report {
     },
     /// The builder has returned the handle.
     Serves,
+    /// The words for a step of a user's code, and the violation that it reveals.
+    Own(String, Option<Box<Caught>>),
     Exits(Exit),
     Call(calls::Report),
     Symptom(life::Symptom),
+}
+
+#[cfg(feature = "harness")]
+impl Report {
+    pub(crate) fn own(env: &super::host::Sim, words: String, caught: Option<Box<Caught>>) {
+        env.emit(squall_raft::process::Effect::Observe(Self::Own(words, caught)));
+    }
 }
 
 impl fmt::Display for Request {
@@ -116,6 +126,7 @@ impl fmt::Display for Report {
             Self::Voted { term, candidate } => write!(f, "sends its vote for member {candidate} in term {term}"),
             Self::Promised { term, index } => write!(f, "vouches for its log up to index {index} in term {term}"),
             Self::Part { is_sent } => write!(f, "{} a part of a snapshot", if *is_sent { "sends" } else { "takes" }),
+            Self::Own(words, _) => f.write_str(words),
             Self::Serves => f.write_str("serves"),
             Self::Exits(exit) => write!(f, "exits, because {exit}"),
             Self::Call(report) => report.fmt(f),
@@ -154,6 +165,7 @@ impl HashEncode for Report {
             Self::Voted { term, candidate } => sink.pair(*term, candidate.0),
             Self::Promised { term, index } => sink.pair(*term, *index),
             Self::Part { is_sent } => sink.u64((*is_sent).into()),
+            Self::Own(..) => sink.u64(4),
             Self::Serves => sink.u64(2),
             Self::Exits(exit) => sink.pair(3, matches!(exit, Exit::Ended(_)).into()),
             Self::Call(report) => report.encode(sink),

@@ -3,21 +3,24 @@
 //! Not here: the calls that carry them ([`super::calls`]). Read next: [`super::store`], the built-in service.
 
 use std::pin::Pin;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use squall_checkers::history::Operation;
 use squall_checkers::violation::Property;
 use squall_raft::applier::erased::AnyMachine;
+use squall_raft::node::Node;
 use squall_raft::server::handle::Replicated;
 use squall_raft::server::tap::Tap;
 use squall_raft::types::BootNumber;
 use squall_raft::{Applying, BuildError, Builder, ClusterClient, Failure, Raft, Raw};
 
-use super::calls::Spy;
+use super::calls::{Ledger, Spy};
 use super::host::Sim;
-use super::process::Config;
+use super::process::{Config, Program};
 use crate::plan;
-use crate::system::Turn;
+use crate::system::{Turn, WrongAnswer};
+use crate::world::WorldEvent;
 
 /// A future of one process.
 pub type Task<'a, T> = Pin<Box<dyn Future<Output = T> + 'a>>;
@@ -34,6 +37,37 @@ pub trait Service: Send + Sync {
     /// Returns whether this is the built-in service. Its commands are unique, and its clients make every public call.
     fn is_built_in(&self) -> bool {
         false
+    }
+
+    /// The service of one run, if it keeps anything during a run.
+    fn for_run(&self, plan: &plan::Plan) -> Option<Arc<dyn Service>> {
+        None
+    }
+
+    /// Its own tasks at a member that serves.
+    fn beside(&self, member: Member) -> Task<'_, ()> {
+        Box::pin(async {})
+    }
+
+    /// Lets the tasks of a process work until they wait.
+    fn step(&self, work: &mut dyn FnMut()) {
+        work();
+    }
+
+    /// Sees a member's node after each input.
+    fn settled(&self, env: &Sim, node: &Node<AnyMachine>) {}
+
+    /// The state that it has seen there last, for the view of a process.
+    fn shown_state(&self, env: &Sim) -> Option<String> {
+        None
+    }
+
+    /// Sees the reports and the faults of all machines, also with the checks off.
+    fn event(&self, event: &WorldEvent<'_, Program>) {}
+
+    /// Judges each [`Work::Own`] so far in one cluster.
+    fn judge_own(&self, ledger: &Ledger) -> Result<(), WrongAnswer> {
+        Ok(())
     }
 
     /// The memory of a new client.

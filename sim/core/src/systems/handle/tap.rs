@@ -1,5 +1,7 @@
 //! The tap of a member's node. It reports the facts that the bytes on the network hide.
 
+use std::sync::Arc;
+
 use squall_raft::applier::erased::AnyMachine;
 use squall_raft::message::{Body, Message, Promise};
 use squall_raft::node::Node;
@@ -9,9 +11,11 @@ use squall_raft::types::{ClusterId, LocalTime, LogIndex, NodeId, Term};
 
 use super::host::Sim;
 use super::report::Report;
+use super::service::Service;
 
 pub(super) struct Reporter {
     env: Sim,
+    service: Arc<dyn Service>,
     /// The entry that names the members which were reported last.
     members: Option<(LogIndex, Option<Term>)>,
     /// The highest term and index that were reported as promised.
@@ -19,8 +23,8 @@ pub(super) struct Reporter {
 }
 
 impl Reporter {
-    pub fn new(env: Sim) -> Self {
-        Self { env, members: None, promised: (0, 0) }
+    pub fn new(env: Sim, service: Arc<dyn Service>) -> Self {
+        Self { env, service, members: None, promised: (0, 0) }
     }
 
     fn report(&self, report: Report) {
@@ -65,6 +69,7 @@ impl Tap<AnyMachine> for Reporter {
     }
 
     fn settled(&mut self, _: LocalTime, node: &Node<AnyMachine>) {
+        self.service.settled(&self.env, node);
         let Some(core) = node.core() else { return };
         let (since, members) = core.present_members();
         let entry = (since, core.log().term_at(since));

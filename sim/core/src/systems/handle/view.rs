@@ -29,5 +29,5 @@ pub(super) fn of(local: &Local) -> View {
         "commit_index": commit_index.0,
         "applied_index": applied_index.0,
     });
-    View { lines, fields }
+    View { lines, fields }.with_state(local.config.service.shown_state(&local.env))
 }

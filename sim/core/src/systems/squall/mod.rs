@@ -94,6 +94,10 @@ impl<S: Subject> System for S {
     type Judge = Judge;
     type Hooks = EngineHooks<S>;
 
+    fn for_run(&self, _: &Plan) -> Self {
+        self.for_one_run()
+    }
+
     fn set_up(&self, plan: Arc<Plan>, how: How, arena: Abilities) -> Result<Setup<S>, SettingsError> {
         let change = |_: u64, config: &mut Config| {
             #[cfg(feature = "mutants")]

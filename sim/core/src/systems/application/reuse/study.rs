@@ -38,7 +38,7 @@ pub fn study(operations: &Operations, code: &Arc<dyn Code>) -> Links {
 
 fn find(operations: &Operations, code: &dyn Code, guard: &Guard) -> Links {
     let (commands, mut draw, mut tried) = (code.commands(), operations.draw(Draw::fixed()), Vec::new());
-    let names = Vec::from_iter(operations.names());
+    let names = Vec::from_iter(operations.names().filter(|name| commands.values().clients.iter().all(|client| client != name)));
     let has_fields = |name: &&str| {
         let mut drawn = (0..8).filter_map(|_| commands.draw(name, &mut draw).ok());
         !commands.is_given(name) && drawn.any(|command| leaves(&command, None).iter().any(Leaf::is_data))

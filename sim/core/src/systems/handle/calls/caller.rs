@@ -74,7 +74,9 @@ impl system::Caller<Handles> for Caller {
         };
         match reply {
             Reply::Done { answer, text, index } => {
-                if let (Some(script), Work::Command(bytes) | Work::Query(bytes)) = (&self.script, &planned.work) {
+                if let Some(script) = &self.script {
+                    let bytes =
+                        if let Work::Command(bytes) | Work::Query(bytes) = &planned.work { bytes } else { &bytes::Bytes::new() };
                     script.borrow_mut().heard(asked.key, (bytes, &planned.text), (&answer, &text));
                 }
                 let last_ns = if asked.is_query { &mut self.read_ns } else { &mut self.wrote_ns };

@@ -15,7 +15,9 @@ mod spy;
 mod watching;
 
 pub use self::caller::{Caller, Spec, words};
-pub use self::checks::Checks;
+#[cfg(feature = "harness")]
+pub use self::checks::Entry;
+pub use self::checks::{Checks, Ledger};
 pub use self::draw::{Patience, Sampler, Swarm};
 pub use self::making::fetch_backup;
 pub use self::reports::{Call, Reply, Report};

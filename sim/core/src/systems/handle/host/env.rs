@@ -59,7 +59,7 @@ impl Sim {
 
     /// Sets the shortest and the longest time of a command.
     #[must_use]
-    pub fn with_apply_time(self, range_ns: (u64, u64)) -> Self {
+    pub(crate) fn with_apply_time(self, range_ns: (u64, u64)) -> Self {
         self.with(|view| view.apply_time_ns = range_ns)
     }
 
@@ -77,7 +77,7 @@ impl Sim {
 
     /// The machine, as a node of the world.
     #[must_use]
-    pub fn machine(&self) -> NodeId {
+    pub(crate) fn machine(&self) -> NodeId {
         self.0.host.me
     }
 
@@ -88,12 +88,18 @@ impl Sim {
     }
 
     /// Adds an output of the process behind all earlier ones.
-    pub fn emit(&self, own: Own) {
+    pub(crate) fn emit(&self, own: Own) {
         self.0.host.queue(Queued::Own(own));
     }
 
+    /// Names a function that sees each command which this process gives to `apply`. The first function stays.
+    #[cfg(feature = "harness")]
+    pub(crate) fn on_submit(&self, see: super::OnSubmit) {
+        self.0.host.on_submit.get_or_init(|| see);
+    }
+
     /// Waits for some time on the machine's clock.
-    pub fn sleep(&self, span_ns: u64) -> impl Future<Output = ()> + Send + Unpin + use<> {
+    pub(crate) fn sleep(&self, span_ns: u64) -> impl Future<Output = ()> + Send + Unpin + use<> {
         self.0.host.sleep(span_ns)
     }
 
@@ -204,6 +210,10 @@ impl Env for Sim {
 
     fn release(&self) {
         self.0.folder.release();
+    }
+
+    fn submits(&self, command: &bytes::Bytes) {
+        self.0.host.on_submit.get().iter().for_each(|see| see(command));
     }
 
     fn entropy(&self) -> u64 {

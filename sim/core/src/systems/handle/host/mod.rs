@@ -22,7 +22,7 @@ mod disk;
 mod stores;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use squall_raft::process::{Boot, DiskError, DiskOp, DiskReply, OpId};
 use squall_raft::types::{LocalTime, NodeId};
@@ -42,6 +42,8 @@ use crate::entropy::v1::mix;
 const NEVER: u64 = u64::MAX;
 
 const MS: u64 = 1_000_000;
+
+type OnSubmit = Box<dyn Fn(&bytes::Bytes) + Send + Sync>;
 
 type DiskResult = Result<DiskReply, DiskError>;
 
@@ -91,6 +93,7 @@ struct Host {
     spawned: AtomicU64,
     outputs: Mutex<Vec<Queued>>,
     ports: Mutex<Vec<Port>>,
+    on_submit: OnceLock<OnSubmit>,
 }
 
 impl Host {
@@ -137,6 +140,7 @@ impl Runtime {
             spawned: 0.into(),
             outputs: Mutex::default(),
             ports: Mutex::default(),
+            on_submit: OnceLock::new(),
         });
         let (executor, sockets, disk_ops, at_disk, outputs) = Default::default();
         Self { host, executor, sockets, disk_ops, at_disk, outputs }

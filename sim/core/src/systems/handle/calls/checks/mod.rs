@@ -17,7 +17,9 @@ use squall_raft::observation::Observation;
 
 use self::calm::Calm;
 use self::commands::Commands;
-use self::ledger::Ledger;
+#[cfg(feature = "harness")]
+pub use self::ledger::Entry;
+pub use self::ledger::Ledger;
 use super::methods::Promise;
 use super::reports::{Effected, Invocation, Return};
 use super::{Cluster, Report};
@@ -84,7 +86,7 @@ struct Begun {
 
 #[derive(Clone)]
 pub struct Checks {
-    service: Arc<dyn Service>,
+    pub(crate) service: Arc<dyn Service>,
     pub(crate) ledgers: Vec<Ledger>,
     calls: Vec<Begun>,
     /// The places of the calls that are under way.
@@ -206,7 +208,9 @@ impl Checks {
 
     /// Compares all answers and states so far with those of the service's reference.
     pub(crate) fn finish(&self) -> Option<WrongAnswer> {
-        self.ledgers.iter().find_map(|ledger| ledger.replay(&mut *self.service.reference()).err())
+        self.ledgers
+            .iter()
+            .find_map(|ledger| ledger.replay(&mut *self.service.reference()).and_then(|()| self.service.judge_own(ledger)).err())
     }
 
     /// The commands and linearizable reads of the first cluster. Later ones may begin with another state.
