@@ -238,11 +238,14 @@ fn changed(now: Value, before: &Value, after: &Value) -> Value {
     match (now, before, after) {
         (Value::Object(now), Value::Object(before), Value::Object(after)) => {
             let each = |(name, value)| {
-                let both = before.get(&name).zip(after.get(&name));
-                let value = if let Some((before, after)) = both { changed(value, before, after) } else { value };
-                (name, value)
+                match (before.get(&name), after.get(&name)) {
+                    (Some(before), Some(after)) => Some((name, changed(value, before, after))),
+                    // The picked value is the default, which is not written.
+                    (Some(before), None) if *before == value => None,
+                    _ => Some((name, value)),
+                }
             };
-            now.into_iter().map(each).collect()
+            now.into_iter().filter_map(each).collect()
         }
         (Value::Array(now), Value::Array(before), Value::Array(after)) if before.len() == after.len() => {
             let is_whole = now.len() == before.len();

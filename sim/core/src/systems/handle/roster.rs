@@ -94,6 +94,11 @@ impl Roster {
         (seat.serves, seat.leads) = (false, false);
     }
 
+    /// Remembers the member of a folder that comes back.
+    pub(super) fn reseat(&mut self, machine: u64, seat: Seat) {
+        self.seats[position(machine)] = seat;
+    }
+
     /// Forgets the member of a machine that gets another folder.
     pub(super) fn vacate(&mut self, machine: u64) {
         self.seats[position(machine)] = Seat::default();

@@ -63,6 +63,7 @@ impl Life {
         let wrong = match kind {
             _ if state.launch.cluster.is_some_and(|fixed| fixed != cluster) => "its settings name another one",
             Kind::Stranger(_) if is_ours => "it belongs to another deployment, and its list names only itself",
+            Kind::Rival if self.forgets_copy(cx, machine) => "it has met a copy of its folder, and a node of its list is down",
             Kind::Stranger(_) | Kind::Rival => return,
             Kind::Empty if matches!(self.stage, Stage::Recovering(Recovery::Lost { .. })) => "that cluster has no quorum",
             _ if is_ours => "",
@@ -88,8 +89,7 @@ impl Life {
         let is_upgraded = self.site.wanted().iter().all(|machine| self.machine(*machine).launch.version == NEW);
         cx.judge.sight.marks.hit_if(is_upgraded && self.site.settings.begins_old, Mark::UpgradeCompleted);
         let (state, id) = (self.machine(machine), id_of(cx, machine).unwrap_or_default());
-        let members = cx.judge.life.members();
-        let (place, voters) = members.map_or((Place::Off, 0), |members| (place_in(members, id), members.voters().len()));
+        let place = cx.judge.life.members().map_or(Place::Off, |members| place_in(members, id));
         match state.folder.kind {
             Kind::Restored(mark) => cx.judge.sight.marks.hit(mark),
             Kind::Joining if self.changes.touched.contains(&id) || self.changes.removed.contains(&id) => {}
@@ -99,7 +99,7 @@ impl Life {
             Kind::Joining => {
                 let is_first = self.site.hosts <= self.site.wanted().len() as u64 && self.changes.touched.is_empty();
                 let waits = is_first && self.generation == 0 && place == Place::Voter && self.site.settings.join != Join::Seed;
-                if waits && 2 * voters <= self.site.voters().len() {
+                if waits && 2 * self.changes.voters_max.max(1) <= self.site.voters().len() {
                     fail(cx, "starts", format!("the first start of node {machine} has returned before most of its list vote"));
                 }
                 cx.judge.sight.marks.hit_if(!cx.judge.roster.seat(machine).leads, Mark::MemberJoined);
@@ -112,6 +112,7 @@ impl Life {
 
     /// Demands a cause for each part of a leader's change.
     fn changed(&mut self, cx: &mut Cx<'_>, before: &Configuration, after: &Configuration) {
+        self.changes.voters_max = self.changes.voters_max.max(after.members().len() - after.learners().len());
         let may_be_silent =
             has_clock_jumped(cx) || cx.faults().struck.first().is_some_and(|it| it.at_ns + SILENCE_NS <= cx.now_ns());
         for id in before.members().into_iter().chain(after.members().into_iter().filter(|id| !before.contains(*id))) {
@@ -141,8 +142,9 @@ impl Life {
     fn left_as_leader(&self, cx: &mut Cx<'_>, machine: u64) {
         let Stage::Stopping(job, since_ns) = &self.stage else { return };
         let is_settled = |other: &u64| self.machine(*other).started_ns.is_some_and(|at_ns| at_ns + SECOND_NS <= *since_ns);
-        let has_heir = job.machines == [machine] && self.site.voters().len() > 1 && self.site.voters().iter().all(is_settled);
-        if has_heir && calm_ns(cx) > cx.now_ns() - since_ns + SECOND_NS {
+        let has_heir = job.machines[0] == machine && self.site.voters().len() > 1 && self.site.voters().iter().all(is_settled);
+        let is_alone = !matches!(cx.plan.faults[job.fault as usize].what, What::Move { .. });
+        if has_heir && is_alone && calm_ns(cx) > cx.now_ns() - since_ns + SECOND_NS {
             fail(cx, "stops", format!("node {machine} has ended after `shutdown`, and has not handed its leadership over"));
         }
     }
@@ -150,6 +152,7 @@ impl Life {
     /// Returns whether the deployment explains the exit of a process, and then plans its restart. Otherwise its disk must explain it.
     pub(super) fn exited(&mut self, cx: &mut Cx<'_>, machine: u64) -> bool {
         self.watch_strangers(cx);
+        self.machine_mut(machine).exited_ns = Some(cx.now_ns());
         let Some(exit) = cx.judge.roster.seat(machine).exit.clone() else { return false };
         let (ended, error) = match &exit {
             Exit::Ended(failure) => (Some(failure), None),

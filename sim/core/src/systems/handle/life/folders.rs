@@ -16,6 +16,7 @@ use crate::disk::{Disk, DiskFault, SlipKind};
 use crate::run::atlas;
 use crate::run::faults::actions::Slip;
 use crate::scenario::{Mark, Nanos, What};
+use crate::systems::handle::roster::Seat;
 use crate::systems::handle::{Cx, demands};
 use crate::systems::squall::operator::slips::identity_files;
 use crate::systems::squall::operator::tail::Tail;
@@ -64,7 +65,7 @@ pub(super) struct Slips {
     /// The slips that its next start meets, each with its fault and its copy.
     waiting: Vec<(u32, Slip, Option<Disk>)>,
     /// The folder that comes back at the end of a fault.
-    aside: Option<(u32, Disk)>,
+    aside: Option<(u32, Disk, Seat)>,
 }
 
 impl Slips {
@@ -83,6 +84,10 @@ pub(super) fn is_damaged(cx: &Cx<'_>, machine: u64) -> bool {
 
 pub(super) fn copy_of(cx: &Cx<'_>, machine: u64) -> Disk {
     cx.with_disk(NodeId(machine), Disk::with_room).unwrap_or_default()
+}
+
+fn set_aside(cx: &Cx<'_>, machine: u64, fault: u32) -> (u32, Disk, Seat) {
+    (fault, copy_of(cx, machine), cx.judge.roster.seat(machine).clone())
 }
 
 /// Returns whether the other disks hold a quorum.
@@ -203,14 +208,14 @@ impl Life {
             return self.empty(cx, machine);
         }
         for (fault, slip, copy) in std::mem::take(&mut self.machine_mut(machine).slips.waiting) {
-            let original = self.machine_mut(machine).slips.aside.take_if(|(of, _)| *of == fault).map(|(_, disk)| disk);
+            let original = self.machine_mut(machine).slips.aside.take_if(|(of, ..)| *of == fault).map(|(_, disk, _)| disk);
             let may_lose = self.admits(cx, &DiskFault::Wipe) && !is_damaged(cx, machine) && is_spare(cx, machine);
             let (kind, copy) = match slip {
                 Slip::Original => (SlipKind::Original, original),
                 Slip::Clone(_) => (SlipKind::Clone, copy),
                 _ => (SlipKind::Backup, copy),
             };
-            let present = copy_of(cx, machine);
+            let present = set_aside(cx, machine, fault);
             match (&slip, copy) {
                 (Slip::EmptyFolder, _) if may_lose => self.empty(cx, machine),
                 (Slip::Clone(Nanos(0)), _) if may_lose => {}
@@ -227,7 +232,7 @@ impl Life {
             }
             cx.tried(fault, true);
             if kind == SlipKind::Clone {
-                self.machine_mut(machine).slips.aside = Some((fault, present));
+                self.machine_mut(machine).slips.aside = Some(present);
             }
         }
     }
@@ -256,7 +261,7 @@ impl Life {
             let own_id = (self.draws.below(2) == 0).then(|| ClusterId(self.draws.between(1_000, 999_999)));
             self.restart(cx, machine);
             self.changes.touched.extend(id_of(cx, machine).filter(|_| !is_stranger));
-            self.machine_mut(machine).slips.aside = Some((job.fault, copy_of(cx, machine)));
+            self.machine_mut(machine).slips.aside = Some(set_aside(cx, machine, job.fault));
             self.put(cx, machine, Disk::default(), if is_stranger { Kind::Stranger(own_id) } else { Kind::Empty });
         }
         true
@@ -267,11 +272,12 @@ impl Life {
         self.waiting.retain(|job| job.fault != fault);
         self.watch_strangers(cx);
         for machine in self.site.all() {
-            let Some((_, disk)) = self.machine_mut(machine).slips.aside.take_if(|(of, _)| *of == fault) else { continue };
+            let Some((_, disk, seat)) = self.machine_mut(machine).slips.aside.take_if(|(of, ..)| *of == fault) else { continue };
             self.changes.leaving.extend(id_of(cx, machine));
             self.changes.touched.extend(id_of(cx, machine));
             self.restart(cx, machine);
             self.put(cx, machine, disk, Kind::Joined);
+            cx.judge.roster.reseat(machine, seat);
         }
     }
 }

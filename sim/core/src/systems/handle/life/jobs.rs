@@ -4,6 +4,7 @@
 
 use squall_raft::types::NodeId;
 
+use super::folders::Kind;
 use super::orders::{Call, Order};
 use super::recovery::Recovery;
 use super::site::{NEW, OLD, Place, Slot};
@@ -62,7 +63,7 @@ impl Life {
         if !self.site.is_upgraded && self.site.with(|slot| slot.place.is_wanted() && slot.version == OLD).is_empty() {
             self.site.is_upgraded = true;
         }
-        if self.waiting.is_empty() || !self.is_whole(cx) {
+        if !self.waiting.front().is_some_and(|job| self.may_begin(cx, job)) {
             return;
         }
         let Some(job) = self.waiting.pop_front() else { return };
@@ -74,10 +75,29 @@ impl Life {
         cx.tried(fault, has_begun);
     }
 
+    fn is_fit(&self, cx: &Cx<'_>, machine: u64) -> bool {
+        cx.judge.roster.seat(machine).serves && !folders::is_damaged(cx, machine) && self.machine(machine).slips.is_idle()
+    }
+
     pub(super) fn is_whole(&self, cx: &Cx<'_>) -> bool {
-        let is_fit =
-            |it: u64| cx.judge.roster.seat(it).serves && !folders::is_damaged(cx, it) && self.machine(it).slips.is_idle();
-        cx.judge.roster.leader().is_some() && self.site.wanted().into_iter().all(is_fit) && self.unfinished(cx).is_none()
+        cx.judge.roster.leader().is_some()
+            && self.site.wanted().into_iter().all(|it| self.is_fit(cx, it))
+            && self.unfinished(cx).is_none()
+    }
+
+    /// Members may also move while others join.
+    fn may_begin(&self, cx: &Cx<'_>, job: &Job) -> bool {
+        if !matches!(cx.plan.faults[job.fault as usize].what, What::Move { .. }) {
+            return self.is_whole(cx);
+        }
+        let is_ready = |it: u64| match self.machine(it).folder.kind {
+            Kind::Joined => self.is_fit(cx, it) && self.must_serve(it) && self.machine(it).folder.removed_ns.is_none(),
+            kind => kind == Kind::Joining && self.machine(it).slips.is_idle(),
+        };
+        matches!(self.stage, Stage::Idle)
+            && !self.changes.is_calling()
+            && self.site.with(|slot| slot.place != Place::Off).into_iter().all(is_ready)
+            && job.machines.iter().any(|it| self.is_fit(cx, *it) || !self.must_serve(*it))
     }
 
     /// Returns false if the manual has no way to do the job, or if there is nothing to do.
@@ -90,7 +110,7 @@ impl Life {
             What::Rollback(_) => job.machines.retain(|machine| self.site.slot(*machine).version == NEW && !self.site.is_upgraded),
             _ => {}
         }
-        job.machines.retain(|machine| self.must_serve(*machine));
+        job.machines.retain(|machine| cx.judge.roster.seat(*machine).serves);
         let Some(&first) = job.machines.first() else { return false };
         match *what {
             What::Restore(_) => return self.begin_restore(job),

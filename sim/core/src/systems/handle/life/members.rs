@@ -24,6 +24,8 @@ pub(super) struct Changes {
     pub touched: Vec<NodeId>,
     /// The members that have lost their place, at any time.
     pub removed: Vec<NodeId>,
+    /// The most voters that a leader has named.
+    pub voters_max: usize,
     /// The machine that makes the calls of the present job, if its fault names one.
     pub asked: Option<u64>,
     /// True if the present job calls `change` in the place of the special methods.

@@ -49,7 +49,7 @@ use crate::run::sight::position;
 use crate::scenario::{Defect, Family, What};
 use crate::system::{Notice, Proposal};
 
-/// The kinds of the alarms for the operator's next look, and for the first start of a machine.
+/// The kinds of the alarms for the operator's next look, and for starts between two looks.
 const LOOK_ALARM: u8 = 11;
 const START_ALARM: u8 = 12;
 
@@ -90,6 +90,8 @@ struct Machine {
     started_ns: Option<u64>,
     /// The time at which the present process had read its log.
     recovered_ns: Option<u64>,
+    /// The time at which a process has last exited.
+    exited_ns: Option<u64>,
 }
 
 impl HandleHooks {
@@ -102,7 +104,10 @@ impl HandleHooks {
                 life.look(cx);
                 self.start_due(cx);
             }
-            Notice::Alarm(START_ALARM, _) => self.start_due(cx),
+            Notice::Alarm(START_ALARM, _) => {
+                life.direct_clients(cx);
+                self.start_due(cx);
+            }
             Notice::FaultBegins(..) => life.guard_seed(cx),
             Notice::FaultActs(Action::Slip { node, fault, slip }) => life.plan_slip(cx, *node, *fault, slip),
             Notice::FaultActs(Action::Life { fault, nodes, begins }) if symptoms::defect_of(cx, *fault).is_some() => {
@@ -114,7 +119,8 @@ impl HandleHooks {
             Notice::Heals => {
                 life.waiting.clear();
                 life.finish_recovery(cx);
-                self.start_due(cx);
+                // The run is about to send the clients to its core, which has the machines that are off, too.
+                cx.wake(cx.now_ns(), START_ALARM, 0);
             }
             _ => {}
         }
@@ -185,7 +191,7 @@ impl Life {
         self.check_times(cx);
         self.check_problems(cx);
         if self.site.is_wrong && (cx.now_ns() >= self.site.settings.wrong_until.0 || !cx.is_in_safety_phase()) {
-            self.site.is_wrong = false;
+            self.site.correct();
             self.site.all().for_each(|machine| self.restart(cx, machine));
         }
         self.tend_folders(cx);

@@ -3,6 +3,7 @@
 //! Not here: the content of the new cluster, which its ledger judges ([`crate::systems::handle::calls`]).
 
 use bytes::Bytes;
+use squall_raft::Failure;
 use squall_raft::process::{DiskError, DiskOp, DiskReply};
 use squall_raft::server::handle::{restore_into, revive_record};
 use squall_raft::store::revival::Survivor;
@@ -15,9 +16,10 @@ use super::jobs::{Job, Stage};
 use super::members::Changes;
 use super::orders::Call;
 use super::site::Place;
-use super::{Life, SECOND_NS, calm_ns};
+use super::{LOOK_NS, Life, SECOND_NS, calm_despite, calm_ns};
 use crate::disk::{Disk, Stamp};
-use crate::scenario::Mark;
+use crate::scenario::{Mark, What};
+use crate::systems::handle::report::Exit;
 use crate::systems::handle::{Cx, outside};
 
 /// The time in which copies of a restored folder must notice each other. They ask twice a second.
@@ -91,12 +93,24 @@ impl Life {
                 .all()
                 .filter(|machine| cx.judge.roster.seat(*machine).leads || !are_copies && cx.judge.roster.seat(*machine).serves),
         );
-        let [one, other, ..] = running[..] else { return span_ns >= MEETING_NS / 2 };
+        let [one, other, ..] = running[..] else { return span_ns >= MEETING_NS };
         let together_ns = cx.now_ns() - self.machine(one).started_ns.max(self.machine(other).started_ns).unwrap_or(0);
         if together_ns >= MEETING_NS && calm_ns(cx) >= if are_copies { MEETING_NS } else { span_ns } {
             fail(cx, "one-cluster", format!("nodes {one} and {other} reach each other after a restore, and run as two clusters"));
         }
         span_ns >= 2 * MEETING_NS
+    }
+
+    /// Returns whether a folder that has halted at a copy boots although a machine of its list was down all the time.
+    pub(super) fn forgets_copy(&self, cx: &Cx<'_>, machine: u64) -> bool {
+        let Stage::Recovering(Recovery::Rivals { since_ns, .. }) = self.stage else { return false };
+        let was_down = |other: u64| {
+            cx.is_down(NodeId(other))
+                && self.machine(other).exited_ns.map(|at_ns| at_ns + LOOK_NS) < self.machine(machine).started_ns
+        };
+        matches!(cx.judge.roster.seat(machine).exit, Some(Exit::Ended(Failure::Halted(_))))
+            && calm_despite(cx, &|what, _| matches!(what, What::Cut(_))) >= cx.now_ns() - since_ns
+            && self.site.wanted().into_iter().any(was_down)
     }
 
     /// Begins the new cluster now, if the old one is gone.

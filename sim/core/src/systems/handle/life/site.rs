@@ -99,7 +99,7 @@ impl Site {
             fixed_id: Some(ClusterId(draws.between(1, 999))).filter(|_| settings.fixed_id),
             slots: (0..plan.nodes).map(|_| Slot::default()).collect(),
             hosts: 0,
-            balancing: [Balancing::Random, Balancing::RoundRobin, Balancing::PrefersLocal][position(draws.between(1, 3))],
+            balancing: if draws.below(2) == 0 { Balancing::Random } else { Balancing::RoundRobin },
             directory,
             published: Vec::new(),
         };
@@ -163,6 +163,12 @@ impl Site {
         address == ip(self.slot(machine).host) || address == name(self.slot(machine).name)
     }
 
+    /// Ends the settings that must found nothing.
+    pub fn correct(&mut self) {
+        self.is_wrong = false;
+        self.published.clear();
+    }
+
     /// Brings addresses, names and the balancer up to date.
     pub fn publish(&mut self, now_ns: u64) {
         let present =
@@ -182,7 +188,7 @@ impl Site {
         }
         self.directory.name(ENTRANCE, if self.settings.join == Join::Balancer { vec![BALANCER.to_owned()] } else { all });
         self.directory.name(SHARED_NAME, shared.clone());
-        self.directory.balance(BALANCER, shared, self.balancing);
+        self.directory.balance(BALANCER, shared, if self.is_wrong { Balancing::PrefersLocal } else { self.balancing });
     }
 
     /// The usual command line of a machine.
@@ -198,7 +204,7 @@ impl Site {
         };
         if settings.join == Join::Names && machine.is_multiple_of(2) {
             join.reverse();
-            join.extend(listed.iter().filter(|other| **other != machine).map(|other| ip(self.slot(*other).host)));
+            join.extend(listed.iter().map(|other| ip(self.slot(*other).host)));
         }
         let finds_itself = slot.is_listed && count > 1 && !self.is_wrong && !matches!(settings.join, Join::Seed | Join::Balancer);
         let advertises = if settings.all_interfaces { !finds_itself } else { settings.join == Join::Names };
@@ -244,6 +250,8 @@ impl Life {
                 Launch { join, advertise: Some(ip_of(machine)), expect_nodes: None, cluster: None, ..launch }
             }
             _ => {
+                // Nodes that give up so soon may never run at the same time.
+                launch.join_within.take_if(|_| !cx.is_in_safety_phase());
                 launch.may_found &= !(site.settings.found_once && self.cluster.is_some());
                 if site.settings.join == Join::Seed {
                     launch.join = self.seed_for(cx, machine).map_or(launch.join, |seed| Vec::from_iter(seed.map(ip_of)));
