@@ -2,14 +2,15 @@
 //!
 //! A draw depends on the seed and on the content of its operation, so removing another operation does not shift it.
 
+use std::fmt::Display;
 use std::time::Duration;
 
 use squall_raft::hash_encoding::Sink as _;
 use squall_raft::server::client::Options;
 use squall_raft::server::limits::Limits;
 
-use super::MS;
 use super::methods::{Method, Promise, ROWS};
+use super::{MS, Report};
 use crate::entropy::v1::{Fold, below, between, mix};
 use crate::plan::{self, Op, Operation};
 use crate::system::Turn;
@@ -127,14 +128,16 @@ impl Swarm {
     pub fn has(self, promise: Promise) -> bool {
         match promise {
             Promise::HandOver | Promise::Campaign => self.has_elections,
-            Promise::Snapshot | Promise::Backup => self.has_snapshots,
+            Promise::Snapshot | Promise::Backup => self.has_snapshots || self.has_long_values,
             _ => true,
         }
     }
 
     /// The command or query of a call that no client has planned. `unique` differs for each one.
     pub fn command(self, method: Method, sampler: &mut Sampler, unique: u64) -> Option<Command> {
-        let is_long = self.has_long_values && !matches!(method, Method::Command | Method::CommandAt) && sampler.one_in(4);
+        let is_long = self.has_long_values
+            && !matches!(method, Method::Command | Method::CommandAt)
+            && sampler.one_in(if method.row().promise.is_read() { 8 } else { 2 });
         let verbs: &[Verb] = match (method, method.row().promise) {
             (_, Promise::Command) if is_long => &[Verb::Recite, Verb::Ballast, Verb::Tick],
             (_, Promise::Command) => &[Verb::Tick, Verb::Refund, Verb::Mumble, Verb::Garble],
@@ -181,6 +184,22 @@ impl Patience {
 
     pub(super) fn in_ns(self) -> u64 {
         self.limit_ns.unwrap_or(LIMIT_NS)
+    }
+
+    /// Waits for a call, and reports it if it outlasts its limit.
+    pub async fn timed<T>(self, env: &Sim, name: &(dyn Display + Sync), call: impl Future<Output = T>) -> T {
+        let alarm = async {
+            env.sleep(self.in_ns()).await;
+            // A second sleep lets the call end first after a pause of its process.
+            env.sleep(MS).await;
+            Report::Overdue(name.to_string()).send(env);
+            std::future::pending().await
+        };
+        tokio::select! {
+            biased;
+            result = call => result,
+            never = alarm => never,
+        }
     }
 
     /// Waits for a call. Returns `None` if its future was dropped.

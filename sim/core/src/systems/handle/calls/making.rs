@@ -1,6 +1,6 @@
 //! Makes a drawn call, and reports its beginning and its end.
 
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -85,7 +85,13 @@ impl Callee {
         Box::pin(async move {
             let (call, began) = (Arc::new(call), self.env.now());
             Report::Invoked(Arc::clone(&call)).send(&self.env);
-            let mut result = call.patience.run(&self.env, std::pin::pin!(self.dispatch(&call))).await;
+            let mut result = {
+                let work = pin!(self.dispatch(&call));
+                let work = pin!(call.patience.run(&self.env, work));
+                // These limits count for each member, or only while nothing advances.
+                let has_limit = !matches!(call.method, Method::Statuses | Method::StatusesAt | Method::Backup);
+                if has_limit { call.patience.timed(&self.env, &call, work).await } else { work.await }
+            };
             if let Some(Ok(Found { answer: Some(answer), text, .. })) = &mut result {
                 *text = self.service.answer_text(answer.clone(), call.promise().is_read());
             }

@@ -111,6 +111,8 @@ pub struct Effected {
 pub enum Report {
     Invoked(Arc<Invocation>),
     Returned(Arc<Return>),
+    /// This call has outlasted its time limit.
+    Overdue(String),
     Effected(Box<Effected>),
     /// An item of `Raft::leadership`.
     Told(Leadership),
@@ -212,6 +214,7 @@ impl fmt::Display for Report {
             Self::Told(Leadership { term, leader: Some(id), .. }) => write!(f, "is told that member {id} leads term {term}"),
             Self::Told(Leadership { term, .. }) => write!(f, "is told of no leader in term {term}"),
             Self::Tends { panics, .. } => f.write_str(if *panics { "panics in `tend`" } else { "tends its state" }),
+            Self::Overdue(call) => write!(f, "{call} is still under way"),
             Self::Contradiction(text) => f.write_str(text),
         }
     }
@@ -242,7 +245,7 @@ impl HashEncode for Report {
             Self::Effected(effected) => (2, effected.at.index.0),
             Self::Told(leadership) => (3, leadership.term.0),
             Self::Tends { panics, .. } => (4, (*panics).into()),
-            Self::Contradiction(_) => (5, 0),
+            Self::Contradiction(_) | Self::Overdue(_) => (5, 0),
         };
         sink.pair(kind, number);
     }

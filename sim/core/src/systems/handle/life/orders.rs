@@ -67,13 +67,13 @@ pub(crate) async fn answer(local: Rc<Local>, Order { call, key }: Order) -> Repl
     let work = async {
         if let Some(member) = local.member() {
             let member = member.within(patience.limit());
-            return change!(member);
+            return patience.timed(&local.env, &call, async { change!(member) }).await;
         }
         let client = ClusterClient::connect(local.env.clone(), ENTRANCE).await?.within(patience.limit());
         if matches!(call, Call::Backup) {
             return fetch_backup(&client).await.map(|(_, bytes)| Answer::Backup(bytes.into()));
         }
-        change!(client)
+        patience.timed(&local.env, &call, async { change!(client) }).await
     };
     let result = match (&call, local.member()) {
         (Call::Shutdown, Some(member)) => Some(member.shutdown().await.map(|()| Answer::Done)),

@@ -184,7 +184,7 @@ impl State {
 
 /// The length of the text of a `Recite` or a `Ballast`.
 pub fn long_bytes(id: u64) -> usize {
-    LONG_BYTES[usize::from(id % 16 > 9) + usize::from(id % 16 > 14)]
+    LONG_BYTES[usize::from(id % 16 > 6) + usize::from(id % 16 > 12)]
 }
 
 /// The state machine of one version.

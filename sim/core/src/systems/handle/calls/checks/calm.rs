@@ -23,8 +23,6 @@ const LOOK_NS: u64 = 100 * MS;
 
 #[derive(Clone, Default)]
 struct Machine {
-    /// The last time at which its process or its clock stood still or jumped.
-    stalled_ns: u64,
     is_paused: bool,
     is_clock_stopped: bool,
     /// The version of its program; 0 if it is down.
@@ -91,16 +89,16 @@ impl Calm {
                 _ => return,
             },
             WorldEvent::Paused { .. } | WorldEvent::Resumed { .. } => {
-                (machine.is_paused, machine.stalled_ns) = (matches!(event, WorldEvent::Paused { .. }), ns);
+                machine.is_paused = matches!(event, WorldEvent::Paused { .. });
                 RECOVERED_NS
             }
             WorldEvent::ClockRateSet { rate_ppm, .. } => {
                 self.keeps_leases &= rate_ppm.abs_diff(RATE_PPM_TRUE) <= self.drift_ppm;
-                (machine.is_clock_stopped, machine.stalled_ns) = (rate_ppm == 0, ns);
+                machine.is_clock_stopped = rate_ppm == 0;
                 SETTLED_NS
             }
             WorldEvent::ClockShifted { .. } => {
-                (self.keeps_leases, machine.stalled_ns) = (false, ns);
+                self.keeps_leases = false;
                 RECOVERED_NS
             }
             WorldEvent::CutChanged { from, to, cuts } => {
@@ -132,12 +130,6 @@ impl Calm {
             && self.cuts.is_empty()
             && self.machines.iter().all(|machine| !machine.is_paused && !machine.is_clock_stopped)
             && leader().and_then(|seat| seat.members.as_ref()).is_some_and(|members| members.members().into_iter().all(serves))
-    }
-
-    /// Returns whether a machine's timers have been on time since a moment.
-    pub fn has_run_since(&self, at: At) -> bool {
-        let machine = &self.machines[position(at.node)];
-        machine.stalled_ns < at.ns && !machine.is_paused && !machine.is_clock_stopped
     }
 
     pub fn oldest_version(&self) -> u32 {

@@ -1,4 +1,4 @@
-//! Time limits, and the reasons for failures. Each kind of failure needs its cause, and a calm cluster has few of those.
+//! The reasons for failures and delays. Each kind of failure needs its cause, and a calm cluster has few of those.
 
 use squall_checkers::violation::Property;
 use squall_raft::Failure;
@@ -13,7 +13,6 @@ use crate::system::At;
 use crate::systems::handle::roster::Roster;
 use crate::systems::handle::store::{Command, Odd, Verb, long_bytes};
 
-const LIMITS: Rules = Rules("time-limits", Property::Bounded);
 const FAILURES: Rules = Rules("failures", Property::Linearizability);
 const CALM: Rules = Rules("calm", Property::Liveness);
 
@@ -25,7 +24,6 @@ const SESSION_BYTES: u64 = 25;
 
 impl Checks {
     pub(super) fn judge_failure(&self, begun @ Begun { call, .. }: &Begun, end: &Return, roster: &Roster) -> Verdict {
-        self.judge_time(begun, end.took_ns)?;
         if !self.service.is_built_in() {
             return Ok(());
         }
@@ -83,8 +81,6 @@ impl Checks {
         }
         for begun in self.open.iter().map(|place| &self.calls[*place]) {
             let waited_ns = at.ns - begun.at.ns;
-            // The slowest clock shows four fifths of the true time.
-            self.judge_time(begun, waited_ns / 5 * 4)?;
             let asks_all = matches!(begun.call.method, Method::Statuses | Method::StatusesAt);
             let may_wait = asks_all || self.waits_for_writes(begun) || self.names_stranger(begun);
             if waited_ns > PROMPT_NS && !may_wait && self.is_calm_for(begun, roster) {
@@ -93,15 +89,6 @@ impl Checks {
         }
         let idle = self.calm.idle_tend(at.ns, roster);
         idle.map_or(Ok(()), |node| Err(CALM.breach("`tend` does not run", format!(" (at node {node})"))))
-    }
-
-    fn judge_time(&self, begun @ Begun { call, .. }: &Begun, took_ns: u64) -> Verdict {
-        // These limits count for each member, or only while nothing advances.
-        let has_limit = !matches!(call.method, Method::Statuses | Method::StatusesAt | Method::Backup);
-        if has_limit && took_ns > call.patience.in_ns().saturating_add(MS) && self.calm.has_run_since(begun.at) {
-            return Err(LIMITS.breach("a call outlasts its time limit", since(begun)));
-        }
-        Ok(())
     }
 
     fn is_calm_for(&self, begun @ Begun { call, at, .. }: &Begun, roster: &Roster) -> bool {

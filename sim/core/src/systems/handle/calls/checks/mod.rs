@@ -61,6 +61,7 @@ impl Rules {
     }
 }
 
+const LIMITS: Rules = Rules("time-limits", Property::Bounded);
 const STREAMS: Rules = Rules("streams", Property::Linearizability);
 const REPLICAS: Rules = Rules("replicas", Property::StateMachineSafety);
 
@@ -180,6 +181,7 @@ impl Checks {
                 STREAMS.demand(has_led, "`leadership` names a member that has not led that term")
             }
             Report::Tends { .. } => Ok(()),
+            Report::Overdue(_) => LIMITS.demand(false, "a call outlasts its time limit"),
             Report::Contradiction(_) => STREAMS.demand(false, "a handle contradicts itself"),
         }
     }

@@ -97,7 +97,7 @@ impl Checks {
             Promise::Snapshot => {
                 let least = if call.method.is_of_handle() { begun.own.1 } else { 0 };
                 RESULTS.reaches(index, least, "a snapshot lacks an entry that its member had applied")?;
-                RESULTS.reaches(ledger.applied, index, "a snapshot has an entry that is not applied")
+                RESULTS.reaches(applied, index, "a snapshot has an entry that is not applied")
             }
             Promise::Members => {
                 let mut during = ledger.members.iter().skip(begun.members.saturating_sub(1));
