@@ -1,4 +1,4 @@
-//! The simulator knows the nodes of our engine only in `sim/core/src/systems/squall`. Everything else there works for any system.
+//! The simulator knows the nodes of our engine only in its systems `squall` and `handle`. Everything else there works for any system.
 //!
 //! Not here: the directions between crates ([`super::directions`]).
 

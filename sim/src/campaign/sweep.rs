@@ -403,7 +403,7 @@ impl Parts {
     /// The sums of a scenario with their verdict. `None` if the sums were taken already.
     fn closed(&self, at: usize, sweep: &Sweep<'_>) -> Option<Tally> {
         let (named, mut tally) = (sweep.scenarios.get(at)?, self.tallies.get(at)?.clone());
-        let cannot = match self.has_handles && named.scenario.asks_for().contains(&Capability::Deployment) {
+        let cannot = match self.has_handles && named.scenario.has_handles() {
             true => handle::cannot(),
             false => [sweep.how.arena.cannot(), &self.cannot, &[Capability::Deployment]].concat(),
         };

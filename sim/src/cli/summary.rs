@@ -180,7 +180,7 @@ fn arena(scenarios: &[Named], report: &Report) -> String {
             out += &format!(
                 "{} asked for what {} cannot do: {}\n",
                 shown::name(&named.name),
-                program().lacking(report.arena.name()),
+                program().lacking(if named.scenario.has_handles() { "handles" } else { report.arena.name() }),
                 what.join(", ")
             );
         }

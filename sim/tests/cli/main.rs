@@ -10,6 +10,7 @@ mod binary;
 mod bystanders;
 mod campaigns;
 mod check;
+mod handles;
 mod hunt;
 #[cfg(feature = "mutants")]
 mod hunts;

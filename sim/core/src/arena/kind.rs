@@ -117,7 +117,7 @@ impl Arenas {
     pub fn of_run(self, scenario: &Scenario, seed: u64) -> ArenaKind {
         let needs_driver = self == Self::Both && (scenario.engine.older_nodes.low > 0 || scenario.engine.tight_driver.low);
         match self.of_seed(seed) {
-            _ if scenario.asks_for().contains(&Capability::Deployment) => ArenaKind::World,
+            _ if scenario.has_handles() => ArenaKind::World,
             ArenaKind::World if needs_driver => ArenaKind::Madsim,
             ArenaKind::Madsim if needs_driver => ArenaKind::World,
             arena => arena,

@@ -76,7 +76,14 @@ impl Scenario {
         self.asks_where(&[])
     }
 
-    /// The same in an arena that lacks some capabilities. Faults whose trigger is impossible there use none.
+    /// Returns whether it has the fault `Deploy`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_handles(&self) -> bool {
+        self.faults.iter().any(|fault| fault.what.is_of_deployment())
+    }
+
+    /// As [`Self::asks_for`], in an arena that lacks some capabilities. Faults whose trigger is impossible there use none.
     #[must_use]
     pub fn asks_where(&self, cannot: &[Capability]) -> BTreeSet<Capability> {
         let network = &self.network;

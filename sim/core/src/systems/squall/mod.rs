@@ -1,6 +1,6 @@
 //! Our engine as a system under test, with any [`Subject`] as its state machine.
 //!
-//! Only code below this module knows the engine's nodes, messages and files.
+//! Only this module and [`super::handle`] know the engine's nodes, messages and files.
 //!
 //! | module | job |
 //! | --- | --- |
