@@ -474,8 +474,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     }
 }
 
-#[doc(hidden)]
-pub fn calm(plan: &Plan) -> Calm {
+fn calm(plan: &Plan) -> Calm {
     let rates_ppm = plan.clocks.iter().filter_map(|clock| Some((clock.node()?, clock.rate_ppm))).collect();
     Calm { network: plan.network, fsync: plan.disk.fsync, rates_ppm }
 }
