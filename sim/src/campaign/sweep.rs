@@ -403,11 +403,12 @@ impl Parts {
     /// The sums of a scenario with their verdict. `None` if the sums were taken already.
     fn closed(&self, at: usize, sweep: &Sweep<'_>) -> Option<Tally> {
         let (named, mut tally) = (sweep.scenarios.get(at)?, self.tallies.get(at)?.clone());
-        let cannot = match self.has_handles && named.scenario.has_handles() {
-            true => handle::cannot(),
-            false => [sweep.how.arena.cannot(), &self.cannot, &[Capability::Deployment]].concat(),
-        };
-        tally.close(&named.scenario, &cannot);
+        if self.has_handles && named.scenario.has_handles() {
+            tally.close(&named.scenario, &[]);
+            tally.excused.extend(named.scenario.sometimes.iter().filter(|mark| handle::UNSEEN_MARKS.contains(mark)));
+        } else {
+            tally.close(&named.scenario, &[sweep.how.arena.cannot(), &self.cannot, &[Capability::Deployment]].concat());
+        }
         let runs_min = if self.searches { SEARCHED_RUNS_MAX } else { RUNS_FOR_MARKS };
         if tally.is_rarely_available() || tally.runs >= runs_min && self.misses_mark(at, named, &tally) {
             tally.verdict = tally.verdict.map(|verdict| verdict.min(Verdict::Vacuous));

@@ -3,10 +3,10 @@
 use crate::support::Folder;
 
 /// Only the death of the leader breaks the promise of this scenario.
-const DEPLOYED: &str = r#"Scenario(nodes: 3, safety: "2s", clients: [Kv(count: 2, load: Closed(think: "200ms"))], never: ["leader_killed"], faults: [
+const DEPLOYED: &str = r#"Scenario(nodes: 3, safety: "2500ms", clients: [Kv(count: 2, load: Closed(think: "200ms"))], never: ["leader_killed"], faults: [
     (when: At("0s"), what: Deploy()),
     (when: At("1500ms"), lasts: "20ms", what: Pause(Follower)),
-    (when: At("1800ms"), what: Kill(Leader)),
+    (when: At("2300ms"), what: Kill(Leader)),
 ])"#;
 
 fn deployed(test: &str) -> Folder {
@@ -24,7 +24,7 @@ fn a_failure_of_handles_is_shrunk_replayed_and_drawn() {
     let text = folder.read(&file);
     assert!(text.contains("Deploy(") && !text.contains("Pause"), "{text}");
     assert_eq!(folder.squall(&["replay", &file, "--json"]).json()["same_hash"], true);
-    let state = folder.squall(&["replay", &file, "--state-at", "1700ms"]).out;
+    let state = folder.squall(&["replay", &file, "--state-at", "2200ms"]).out;
     assert!(state.contains(": leader in term ") && state.contains("n4 is the outside"), "{state}");
     assert_eq!(folder.squall(&["report", &file, "--branches", "1"]).code, 0);
 }
@@ -40,6 +40,14 @@ fn only_the_seed_decides_a_run_of_handles() {
 
 #[test]
 fn crash_points_of_handles_are_walked_without_copies() {
-    let said = deployed("handles-crashed").squall(&["crashpoints", "deployed.ron", "--seed", "1", "--only", "2:30:under:3:after", "--json"]);
+    let said = deployed("handles-crashed").squall(&[
+        "crashpoints",
+        "deployed.ron",
+        "--seed",
+        "1",
+        "--only",
+        "2:30:under:3:after",
+        "--json",
+    ]);
     assert_eq!((said.code, &said.json()["recovery_points"]), (0, &1.into()), "{said:?}");
 }

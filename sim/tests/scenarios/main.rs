@@ -12,11 +12,11 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use libtest_mimic::{Arguments, Failed, Trial};
-use squall_sim::campaign::{key_value, panics};
-use squall_sim::run::Options;
 use squall_sim::campaign::single::How;
 use squall_sim::campaign::sweep::{Job, Named, RUNS_FOR_MARKS, Sums, Sweep};
+use squall_sim::campaign::{key_value, panics};
 use squall_sim::plan::Plan;
+use squall_sim::run::Options;
 use squall_sim::scenario::{self, Source};
 
 /// The seeds that always run. `SQUALL_NIGHTLY` runs more of them.
@@ -107,7 +107,11 @@ fn run(source: &Source, seeds: &Seeds) -> Result<(), Failed> {
     }
     // The faults of handles begin before any client is served, so their activity is not measured.
     if named.scenario.has_handles() {
-        return seeds.fixed.clone().take(1).try_for_each(|seed| is_alike_unwatched(Plan::draw(&named.name, &named.scenario, seed)));
+        return seeds
+            .fixed
+            .clone()
+            .take(1)
+            .try_for_each(|seed| is_alike_unwatched(Plan::draw(&named.name, &named.scenario, seed)));
     }
     for seed in seeds.fixed.clone() {
         let again = format!("cargo run --release -- run {} --seed {seed}", named.name);

@@ -72,7 +72,7 @@ function draw(run, view) {
   }));
   run.roles.forEach((roles, node) => node && roles.forEach(({ at, role, term }, n) => {
     const colour = role === "down" ? grid : termColour(term, { leader: 0.85, follower: 0.2 }[role] ?? 0.5);
-    const labels = role === "down" ? [role] : [`${role}, term ${term}`, `${role[0].toUpperCase()}${term}`];
+    const labels = role === "down" ? [node > run.machines ? "the outside" : run.nodes > run.machines ? "down or starting" : role] : [`${role}, term ${term}`, `${role[0].toUpperCase()}${term}`];
     band(at, roles[n + 1]?.at ?? end, y(node) - 9, 18, colour, labels);
   }));
   for (const it of run.operations) {

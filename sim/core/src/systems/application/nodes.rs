@@ -7,7 +7,6 @@ use crate::entropy::{Entropy, Owner};
 use crate::extras::PlanExtras;
 use crate::plan::{Ends, Fault, Plan, When};
 use crate::scenario::{Capability, Expect, Mark, Nanos, Scenario, Target, What};
-use crate::systems::handle;
 
 /// The marks that handles reach as easily as bare nodes.
 const COMMON_MARKS: [Mark; 4] = [Mark::LeaderChanged, Mark::LeaderKilled, Mark::SnapshotTaken, Mark::LogPurged];
@@ -51,10 +50,9 @@ pub(super) fn without_handles(plan: &Plan, app: &App) -> Option<Plan> {
 }
 
 fn needs_bare_nodes(plan: &Plan, app: &App) -> bool {
-    let (cannot, code) = (handle::cannot(), &app.new.code);
+    let code = &app.new.code;
     let is_beyond_handles = |Fault { what, ends, outside_atlas, .. }: &Fault| {
-        let is_impossible =
-            what.asks_for().iter().any(|needed| cannot.contains(needed)) || code.has_files() && moves_folder(what);
+        let is_impossible = code.has_files() && moves_folder(what);
         is_impossible || *outside_atlas || *ends == Ends::Never
     };
     let has_exact_end = plan.expect != Expect::Pass || plan.never.iter().any(|mark| *mark != Mark::Drilled);

@@ -19,6 +19,9 @@ use crate::system::Standing;
 /// The time that handles get on top of the plan's. A join gives up after 30 s, a call after 10 s, and both are then repeated.
 const PATIENCE_NS: u64 = 45_000_000_000;
 
+/// Clients may run out of operations, and a few may fail while the cluster recovers.
+const TRIES_MIN: usize = 8;
+
 /// The point up to which members must catch up. `tend` may write for ever, so logs need never be equal.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Goal {
@@ -52,7 +55,7 @@ impl HandleHooks {
         if let Some(what) = due.iter().find_map(|machine| absence(cx, *machine, leader)).or_else(|| self.life_unmet(cx)) {
             return Some((None, what));
         }
-        if let Some(kind) = unserved(cx) {
+        if let Some(kind) = unserved(cx, TRIES_MIN) {
             return Some((None, format!("no {kind} that began after the healing is answered")));
         }
         if let Some((client, number)) = cx.clients.iter().find_map(|client| Some((client.id(), client.unanswered()?.0 + 1))) {
@@ -89,14 +92,16 @@ fn absence(cx: &Cx<'_>, machine: u64, leader: u64) -> Option<String> {
     Some(format!("node {machine} {what}"))
 }
 
-/// The kind of operation, if any, that clients have tried since the healing without a single answer.
-pub(super) fn unserved(cx: &Cx<'_>) -> Option<&'static str> {
+/// A kind of operation that the clients use, and of which none is answered since the healing, in at least so many tries.
+pub(super) fn unserved(cx: &Cx<'_>, tries_min: usize) -> Option<&'static str> {
     let is_late = |at_ns: Option<u64>| at_ns > Some(cx.healing().at_ns);
     let lacks = |is_read: bool| {
         let mut answers =
             cx.clients.iter().map(|client| if is_read { client.caller().read_ns } else { client.caller().wrote_ns });
+        let mut tries = cx.clients.history().iter().filter(|tried| tried.input.1 == is_read).peekable();
         !answers.any(is_late)
-            && cx.clients.history().iter().any(|tried| is_late(Some(tried.invoked_at)) && tried.input.1 == is_read)
+            && tries.peek().is_some()
+            && tries.filter(|tried| is_late(Some(tried.invoked_at))).count() >= tries_min
     };
     // Each client of the outside has a `ClusterClient`, which must recover by itself.
     let is_stuck = cx

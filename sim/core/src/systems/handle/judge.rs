@@ -3,7 +3,7 @@
 //! Not here: the checks ([`super::consensus`], [`calls`], [`life`]).
 
 use squall_raft::observation::Observation;
-use squall_raft::types::NodeId;
+use squall_raft::types::{NodeId, SessionId};
 
 use super::consensus::Consensus;
 use super::process::Program;
@@ -118,6 +118,7 @@ impl Judge {
             Observation::TookOver { .. } => (Some(Mark::LeadershipHandedOver), Event::TookOver),
             Observation::Mended { .. } => (Some(Mark::DamageMended), Event::Mended),
             Observation::Purged { .. } => (Some(Mark::LogPurged), Event::Purge),
+            Observation::SessionDeduplicated { session: SessionId(0), .. } => return, // A barrier, and no repetition.
             _ => return self.marks.observed(node, observation, sight),
         };
         mark.into_iter().for_each(|mark| sight.marked(mark));

@@ -45,7 +45,7 @@ use crate::run::clients::all::Clients;
 use crate::run::context::Context;
 use crate::run::options::How;
 use crate::run::settings::{self, SettingsError};
-use crate::scenario::Capability;
+use crate::scenario::Mark;
 use crate::system::{Abilities, Setup, Survey, System, WrongAnswer};
 use crate::systems::raft::end_partial_faults;
 use crate::systems::squall::survey;
@@ -69,6 +69,25 @@ const IGNORED: [&str; 10] = [
     "witnesses",
 ];
 
+/// The marks that only a run with bare nodes can show.
+pub const UNSEEN_MARKS: &[Mark] = &[
+    Mark::ClientRetried,
+    Mark::DamagedTailRemoved,
+    Mark::Drilled,
+    Mark::EntriesResent,
+    Mark::FirstMembersEdited,
+    Mark::LateDuplicateRefused,
+    Mark::LogZeroedAhead,
+    Mark::MemberRenewed,
+    Mark::OlderReleaseLeftBehind,
+    Mark::ProposalForwarded,
+    Mark::RotReported,
+    Mark::StartedFromDatabase,
+    Mark::TailLost,
+    Mark::WipedNodeStayedOut,
+    Mark::WitnessLed,
+];
+
 /// A deployment of one service.
 #[derive(Clone)]
 pub struct Handles {
@@ -80,12 +99,6 @@ impl Handles {
     pub(crate) fn built_in() -> Self {
         Self { service: Arc::new(store::Stores) }
     }
-}
-
-/// The faults that handles cannot meet.
-#[must_use]
-pub fn cannot() -> Vec<Capability> {
-    Vec::new()
 }
 
 /// The settings of a plan that have no effect on handles.
@@ -146,7 +159,7 @@ impl System for Handles {
             settings: world,
             driver: None,
             cluster_clients: Vec::new(),
-            cannot: cannot(),
+            cannot: Vec::new(),
             ignored,
             plan,
         })

@@ -2,17 +2,19 @@
 //!
 //! The outside runs the same program without a member. Not here: tasks, streams and disks ([`super::host`]).
 
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
 use std::fmt;
 use std::rc::Rc;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use squall_raft::applier::kv::Kv;
 use squall_raft::config::Config as EngineConfig;
 use squall_raft::node::Node;
+use squall_raft::observation::Observation;
 use squall_raft::process::{Boot, Effect, Effects, Input, Process, RequestId};
 use squall_raft::server::handle::{BuildError, Builder, Replicated};
-use squall_raft::types::{LocalTime, NodeId};
+use squall_raft::status::Status;
+use squall_raft::types::{LocalTime, NodeId, SessionId};
 
 use super::host::{Directory, Out, OwnStores, Packet, Runtime, Sim};
 use super::report::{Exit, Reply, Report, Request};
@@ -68,6 +70,8 @@ pub struct Local {
     pub boot: Boot,
     pub(crate) calls: calls::Local,
     member: OnceCell<Member>,
+    /// The status of its node until there is a handle to ask.
+    pub(super) early: RefCell<Arc<Mutex<Status>>>,
 }
 
 impl Local {
@@ -91,15 +95,8 @@ impl Local {
         let stores = OwnStores { log: launch.log_store, snapshots: launch.snapshot_store };
         let env = self.env.open(config.annex.clone(), stores).await.map_err(|error| BuildError::Folder(error.to_string()))?;
         let env = env.with_apply_time((plan.engine.apply_time.low.0, plan.engine.apply_time.high.0));
-        config
-            .service
-            .start(Start {
-                config,
-                env,
-                boot: self.boot.number,
-                tap: Box::new(Reporter::new(self.env.clone(), Arc::clone(&self.config.service))),
-            })
-            .await
+        let tap = Box::new(Reporter::new(self.env.clone(), Arc::clone(&config.service), Arc::downgrade(&self.early.borrow())));
+        config.service.start(Start { config, env, boot: self.boot.number, tap }).await
     }
 
     /// The `main` of a machine.
@@ -108,6 +105,7 @@ impl Local {
             Ok(member) => self.member.get_or_init(|| member),
             Err(error) => return self.exit(Exit::NotStarted(Arc::new(error))),
         };
+        self.early.take();
         self.report(Report::Serves);
         let exit = async { self.exit(Exit::Ended(member.ended().await)) };
         tokio::join!(biased; calls::beside(Rc::clone(&self)), exit, self.config.service.beside(member.clone()));
@@ -163,8 +161,8 @@ impl Process for Program {
 
     fn boot(config: Config, boot: Boot, out: &mut Effects<Self>) -> Self {
         let mut runtime = Runtime::new(config.me, boot, config.directory.clone());
-        let (calls, member) = Default::default();
-        let local = Rc::new(Local { env: runtime.env(), config, boot, calls, member });
+        let (calls, member, early) = Default::default();
+        let local = Rc::new(Local { env: runtime.env(), config, boot, calls, member, early });
         if local.config.me != outside(&local.config.plan) {
             runtime.spawn_local(Rc::clone(&local).serve());
         }
@@ -208,6 +206,10 @@ impl Described for Program {
 
     fn gist(report: &Report) -> Gist {
         match report {
+            // A handle's barrier looks like a repeated command, and `Report::Members` tells more about a change.
+            Report::Node(Observation::SessionDeduplicated { session: SessionId(0), .. } | Observation::MembersChanged { .. }) => {
+                Gist::Routine
+            }
             Report::Node(observation) => Node::<Kv>::gist(observation),
             Report::Is { .. } | Report::Own(..) | Report::Members(..) | Report::Serves | Report::Exits(_) => Gist::Rare,
             Report::Voted { .. } | Report::Promised { .. } | Report::Part { .. } | Report::Symptom(_) | Report::Call(_) => {

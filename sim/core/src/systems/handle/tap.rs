@@ -1,12 +1,13 @@
 //! The tap of a member's node. It reports the facts that the bytes on the network hide.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use squall_raft::applier::erased::AnyMachine;
 use squall_raft::message::{Body, Message, Promise};
 use squall_raft::node::Node;
 use squall_raft::process::{Effect, Input};
 use squall_raft::server::tap::Tap;
+use squall_raft::status::Status;
 use squall_raft::types::{ClusterId, LocalTime, LogIndex, NodeId, Term};
 
 use super::host::Sim;
@@ -16,6 +17,8 @@ use super::service::Service;
 pub(super) struct Reporter {
     env: Sim,
     service: Arc<dyn Service>,
+    /// The place for the status of a node that has no handle yet.
+    early: Weak<Mutex<Status>>,
     /// The entry that names the members which were reported last.
     members: Option<(LogIndex, Option<Term>)>,
     /// The highest term and index that were reported as promised.
@@ -23,8 +26,8 @@ pub(super) struct Reporter {
 }
 
 impl Reporter {
-    pub fn new(env: Sim, service: Arc<dyn Service>) -> Self {
-        Self { env, service, members: None, promised: (0, 0) }
+    pub fn new(env: Sim, service: Arc<dyn Service>, early: Weak<Mutex<Status>>) -> Self {
+        Self { env, service, early, members: None, promised: (0, 0) }
     }
 
     fn report(&self, report: Report) {
@@ -68,7 +71,10 @@ impl Tap<AnyMachine> for Reporter {
         }
     }
 
-    fn settled(&mut self, _: LocalTime, node: &Node<AnyMachine>) {
+    fn settled(&mut self, now: LocalTime, node: &Node<AnyMachine>) {
+        if let Some(early) = self.early.upgrade() {
+            *early.lock().unwrap_or_else(PoisonError::into_inner) = node.status(now);
+        }
         self.service.settled(&self.env, node);
         let Some(core) = node.core() else { return };
         let (since, members) = core.present_members();

@@ -1,5 +1,7 @@
 //! The state of a program for people and for tools, as the public status of its member shows it.
 
+use std::sync::PoisonError;
+
 use serde_json::json;
 use squall_raft::status::{Member, Status};
 
@@ -8,13 +10,16 @@ use super::process::Local;
 use crate::system::View;
 
 pub(super) fn of(local: &Local) -> View {
-    let Some(member) = local.member() else {
-        let is_outside = local.config.me == outside(&local.config.plan);
-        let line = if is_outside { "is the outside, where clients and the operator run" } else { "starts its member" };
-        return View { lines: vec![line.to_owned()], fields: json!({ "outside": is_outside }) };
+    let (place, status) = match local.member() {
+        Some(member) => (format!("serves at {}", member.address()), member.status()),
+        None => ("starts".to_owned(), local.early.borrow().lock().unwrap_or_else(PoisonError::into_inner).clone()),
     };
-    let status = member.status();
-    let mut lines = vec![format!("at {} is {status}", member.address())];
+    if status == Status::default() {
+        let is_outside = local.config.me == outside(&local.config.plan);
+        let line = if is_outside { "is the outside, where clients and the operator run" } else { "looks for its cluster" };
+        return View { lines: vec![line.to_owned()], fields: json!({ "outside": is_outside }) };
+    }
+    let mut lines = vec![format!("{place} as {status}")];
     let Status { cluster, id, role, term, leader, last_index, commit_index, applied_index, members, problems, .. } = status;
     let named = |Member { id, kind, address, .. }| format!("{id} ({kind:?} at {})", address.as_deref().unwrap_or("no address"));
     lines.push(format!("knows the members {}", Vec::from_iter(members.into_iter().map(named)).join(", ")));
