@@ -86,8 +86,11 @@ fn move_log(
     let node = header.members.voters().first().copied().unwrap_or_default();
     let owner = Identity { cluster: header.cluster, me: Peer { node, ..Peer::default() } };
     let batch = LogBatch::after_snapshot(owner, header);
-    if store.state()?.is_some_and(|state| state != batch.state()) {
-        return Err(in_use("log"));
+    match store.state()? {
+        Some(state) if state != batch.state() => return Err(in_use("log")),
+        // An earlier start may have failed to sync the marker's name, so it is made anew.
+        None if has_marker_and_log(&list(folder)?) => drop(execute(folder, &DiskOp::Remove { file: MARKER.into() })?),
+        _ => {}
     }
     if !list(folder)?.contains(&MARKER.into()) {
         let booted = BlockingWal::boot(Options::new(owner), boot, &mut |op| folder.execute(op));
@@ -116,6 +119,10 @@ fn move_snapshot(folder: &mut dyn RestoredFolder, last: LogId, store: &mut dyn S
     open_snapshot(store, last)?;
     execute(folder, &DiskOp::Remove { file: file_name(last) })?;
     execute(folder, &DiskOp::SyncDir).map(drop)
+}
+
+fn has_marker_and_log(files: &[FileName]) -> bool {
+    files.contains(&MARKER.into()) && files.iter().any(|file| matches!(Owner::of(file), Owner::Segment(_)))
 }
 
 fn in_use(kind: &str) -> io::Error {
