@@ -23,6 +23,10 @@ use crate::systems::handle::store::{Command, Verb};
 /// Works until the member has ended.
 pub async fn beside(local: Rc<Local>) {
     let Some(member) = local.member().filter(|_| local.config.service.is_built_in()) else { return };
+    if at_once(member.ended()).is_some() {
+        // It has halted in the last step of its start, so an observer would come too late.
+        return;
+    }
     let (env, sampler) = (&local.env, &mut Sampler(local.env.entropy()));
     let callee = Arc::new(Callee::new(&local, Via::Member(member.clone()), member.status()));
     let mut streams = Streams::of(&member, sampler);
