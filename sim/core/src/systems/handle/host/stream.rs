@@ -24,6 +24,9 @@ use super::{Draw, Host, MS, Queued, lock, position};
 /// The most bytes that are written and not read.
 const WINDOW_BYTES: usize = 256 << 10;
 
+/// Small packets share allocations of this size.
+const CHUNK_BYTES: usize = 1 << 10;
+
 /// One of so many reads returns only a part of the available bytes.
 const SHORT_READ_ONE_IN: u64 = 32;
 
@@ -213,7 +216,10 @@ impl Stream {
     /// Sends the first packet of an end.
     pub(super) fn open(host: &Arc<Host>, end: End) -> Self {
         let stream = Self { host: Arc::clone(host), end };
-        stream.end.with(|own, _| stream.queue_flush(own));
+        stream.end.with(|own, _| {
+            own.unsent = BytesMut::with_capacity(CHUNK_BYTES);
+            stream.queue_flush(own);
+        });
         stream
     }
 

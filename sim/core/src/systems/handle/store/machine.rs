@@ -72,7 +72,8 @@ impl Odd {
             4..8 => Self::Maybe(Some(Some(()))),
             8..12 => Self::Wide(i128::MIN + i128::from(id)),
             12..16 => Self::Tagged(Tagged::At { address: Ipv4Addr::LOCALHOST }),
-            16 => (0..260).fold(Self::Plain, |inner, _| Self::Deep(Box::new(inner))),
+            // It is rare, because each encoding and decoding maps a stack.
+            16 if (id >> 8).is_multiple_of(8) => (0..260).fold(Self::Plain, |inner, _| Self::Deep(Box::new(inner))),
             _ => Self::Plain,
         }
     }
