@@ -207,11 +207,11 @@ pub fn most_receipts_are_valid_in_each_form() {
 
 pub fn a_record_with_a_stale_receipt_shrinks_and_replays() {
     let (package, broken) = (Package::new("stale", ""), ("queue", "twice"));
-    has(&package.run(broken, "squall run --seed 1", 12), &["done twice", "0 faults, 4 operations"]);
+    has(&package.run(broken, "squall run --seed 1", 12), &["done twice", " 4 operations"]);
     let path = package.0.join(package.record());
     let text = std::fs::read_to_string(&path).expect("a record");
     has(&text, &["$Take.Jobs.*.", " spent else Take("]);
-    has(&package.run(broken, &format!("squall replay {}", package.record()), 12), &["as recorded"]);
+    has(&package.run(broken, &format!("squall replay {}", package.record()), 12), &["done twice"]);
     package.run(("queue", ""), "seeds", 0);
     std::fs::write(&path, text.replace("spent else", "spnt else")).expect("a file");
     has(&package.run(broken, "seeds", 101), &["found `spnt`, expected own, other, spent or a number"]);
@@ -236,9 +236,10 @@ pub fn plain_bugs_are_found() {
 pub fn the_order_of_a_hash_map_counts_only_if_it_decides() {
     let package = Package::new("order", "engine: (snapshot_entries: 5),");
     package.run(("store", ""), "squall run scenarios/brief.ron snapshots/any --seed 1", 0);
-    for tests in ["brief", "seeds", "seeds"] {
+    package.run(("store", "order"), "squall run --seeds 999 --fail-fast --jobs 1", 13);
+    for _ in 0..3 {
         has(
-            &package.run(("store", "order"), tests, 101),
+            &package.run(("store", "order"), "seeds", 101),
             &["nondeterminism", "states after `Keep(", "`listed[", "\" in one and \""],
         );
     }

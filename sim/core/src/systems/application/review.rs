@@ -24,7 +24,7 @@ const COPIES_MAX: usize = 24;
 /// The calls of all copies together, for a run that has passed.
 const CALLS_MAX: usize = 6_000;
 
-/// The steps at which `query` and `apply` are compared.
+/// The first steps of a log, which are repeated after every run.
 const COMPARED_MAX: usize = 200;
 
 /// A command of the log, or a read between two of them.
@@ -66,8 +66,14 @@ impl<'a> Review<'a> {
             return;
         }
         let wrong = ran.cause.is_none().then(|| self.wrong_query()).flatten();
-        let has_failed = ran.cause.is_some() || wrong.is_some();
-        if let Some(caught) = (has_failed || how.twice).then(|| self.nondeterminism(has_failed)).flatten().or(wrong) {
+        let all = self.log.len();
+        // The replay of a record is a run that is made twice.
+        let (copies, steps) = match (ran.cause.is_some() || wrong.is_some(), how.twice) {
+            (true, _) => (COPIES_MAX, all),
+            (false, true) => ((CALLS_MAX / all).clamp(2, COPIES_MAX), all),
+            (false, false) => (2, all.min(COMPARED_MAX)),
+        };
+        if let Some(caught) = self.nondeterminism(copies, &self.log[..steps]).or(wrong) {
             (ran.judged.failure, ran.cause) = of_violation(&Expect::Pass, &caught).unzip();
         }
     }
@@ -99,11 +105,10 @@ impl<'a> Review<'a> {
     }
 
     /// Finds the first command after which copies differ.
-    fn nondeterminism(&self, has_failed: bool) -> Option<Box<Caught>> {
-        let count = if has_failed { COPIES_MAX } else { (CALLS_MAX / self.log.len().max(1)).clamp(2, COPIES_MAX) };
+    fn nondeterminism(&self, copies: usize, log: &[Step]) -> Option<Box<Caught>> {
         // States are costly, so they are compared at each step only to find the command.
-        let (end, details) = self.first_difference(count, &self.log, 32.max(self.log.len() / 8))?;
-        let details = self.first_difference(COPIES_MAX, &self.log[..=end], 1).map_or(details, |(_, details)| details);
+        let (end, details) = self.first_difference(copies, log, 32)?;
+        let details = self.first_difference(COPIES_MAX, &log[..=end], 1).map_or(details, |(_, details)| details);
         let details = format!("{details}; look at {}: {DETERMINISM}", self.guard.name);
         Some(self.caught(Property::Nondeterminism, COPIES_DIFFER, &details))
     }
@@ -112,7 +117,7 @@ impl<'a> Review<'a> {
         let (mut first, mut others) = (self.copy(), Vec::from_iter((1..count).map(|_| self.copy())));
         for (at, Step { entry, bytes, command, .. }) in log.iter().enumerate() {
             let answer = first.call(entry.as_ref(), bytes);
-            let state = (log.len() - 1 - at).is_multiple_of(states_every).then(|| first.state());
+            let state = (at.is_multiple_of(states_every) || at + 1 == log.len()).then(|| first.state());
             for other in &mut others {
                 let theirs = Some(other.call(entry.as_ref(), bytes)).filter(|theirs| *theirs != answer);
                 let answers =
