@@ -82,7 +82,7 @@ pub fn main(system: &str) -> ExitCode {
 
 const CUT: &str = r#"faults: [(when: At("1s"), lasts: "800ms", what: Cut(OneWay(from: Others, to: Leader)))],"#;
 
-const FIND: &str = "squall run --seed 1 --seeds 12 --jobs 1 --fail-fast --shrink 0";
+const FIND: &str = "squall run --seeds 999 --jobs 1 --fail-fast --shrink 0";
 
 fn package(name: &str, fields: &str) -> Package {
     let package = Package::new(name, "");
@@ -98,9 +98,9 @@ pub fn the_queue_of_the_guide_passes_and_shows_its_own_things() {
     for paragraph in code.split("\n\n").skip(1) {
         assert!(squeezed(guide).contains(&squeezed(paragraph)), "the guide lacks:\n{paragraph}");
     }
-    let package = package("app", CUT);
+    let package = Package::new("app", "");
     let scenario = guide.split("```ron\n").nth(1).and_then(|rest| rest.split("```").next()).expect("a scenario");
-    std::fs::write(package.0.join("scenarios/guide.ron"), scenario).expect("a file");
+    std::fs::write(package.0.join("scenarios/brief.ron"), scenario).expect("a file");
     package.run(("app", ""), "", 0);
     let said = package.run(("app", ""), "squall replay scenarios/brief.ron --seed 1 --trace --state-at 1900ms", 0);
     has(&said, &["has the state (waiting: [", "logs INFO harness::jobs: expires receipt=", "holds `Acting { term: ", "`Push`"]);

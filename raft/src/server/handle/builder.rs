@@ -131,8 +131,8 @@ impl<M: Machine> Raft<M> {
     pub async fn cluster_in_memory(members: usize) -> Result<(MemNetwork, Vec<Self>), BuildError> {
         let (network, mut started) = (MemNetwork::new(), Vec::<Self>::new());
         for number in 1..=members {
-            let mut builder = Self::builder("").in_memory(&network, &format!("node{number}:7000"), MemDisk::new());
-            builder.settings.may_be_expected = false;
+            let builder =
+                Self::builder("").at_new_address(true).in_memory(&network, &format!("node{number}:7000"), MemDisk::new());
             started.push(builder.join(started.first().map(Self::address)).start().await?);
         }
         Ok((network, started))
@@ -342,6 +342,13 @@ impl<M: Replicated> Builder<M> {
     /// and only at the first start. Members with and without a handle form one cluster, so they can be moved one by one.
     pub fn adopt(mut self, config: &Config, peers: &BTreeMap<NodeId, String>) -> Self {
         self.settings.adopts = Some((config.clone(), peers.clone()));
+        self
+    }
+
+    /// With `true`, no earlier cluster can know the address, so a founder does not wait for its calls.
+    #[doc(hidden)]
+    pub const fn at_new_address(mut self, is_new: bool) -> Self {
+        self.settings.may_be_expected = !is_new;
         self
     }
 

@@ -12,7 +12,7 @@ use super::database::Database;
 use super::replica::{Place, Replica};
 use super::reuse::Memory;
 use super::trial::{Copy, Trial};
-use super::typed::{Code, place};
+use super::typed::{Code, NO_ANSWER, place};
 use super::{Value, lock, operations};
 use crate::disk::Volume;
 use crate::plan::Operation;
@@ -110,8 +110,8 @@ impl OwnWords for Arc<dyn Code> {
         Code::command(&**self, bytes)
     }
 
-    fn answer(&self, bytes: &Bytes) -> String {
-        self.decode(bytes.clone(), true)
+    fn answer(&self, bytes: &Bytes) -> Option<String> {
+        (!bytes.is_empty()).then(|| self.decode(bytes.clone(), true)).filter(|text| text != NO_ANSWER)
     }
 
     fn state(&self, machine: &AnyMachine) -> Option<String> {

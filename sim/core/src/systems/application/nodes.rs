@@ -6,13 +6,18 @@ use super::system::App;
 use crate::entropy::{Entropy, Owner};
 use crate::extras::PlanExtras;
 use crate::plan::{Ends, Fault, Plan, When};
+use crate::scenario::check::SAFETY_MAX;
 use crate::scenario::{Capability, Expect, Mark, Nanos, Scenario, Target, What};
+use crate::systems::handle::service::Start;
+
+/// The id of the `Deploy` that no scenario has asked for.
+const DEPLOY: &str = "handles";
 
 /// The marks that handles reach as easily as bare nodes.
 const COMMON_MARKS: [Mark; 4] = [Mark::LeaderChanged, Mark::LeaderKilled, Mark::SnapshotTaken, Mark::LogPurged];
 
-/// The founding of a cluster may take most of a shorter run.
-const SAFETY_MIN: Nanos = Nanos::ms(2_000);
+/// A new cluster on a calm network has its voters after so many of its longest election timeouts.
+const FOUNDING_TIMEOUTS: u64 = 3;
 
 /// The random stream for the times of an upgrade. No client has it.
 const UPGRADE_STREAM: u64 = 1 << 31;
@@ -25,7 +30,8 @@ pub(super) fn has_handles(plan: &Plan) -> bool {
 pub(super) fn choose(plan: &mut Plan, scenario: &Scenario, app: &App) {
     let is_script = scenario.script().is_some();
     if !has_handles(plan) && !is_script && (app.needs_handles() || !app.is_bare && !needs_bare_nodes(plan, app)) {
-        add(plan, "deploy", 0, What::deploy());
+        leave_time_to_found(plan);
+        add(plan, DEPLOY, 0, What::deploy());
     }
     // That client does not tell the session of a command, so a command without an answer could not be found in the log.
     plan.engine.cluster_clients = false;
@@ -41,24 +47,44 @@ pub(super) fn choose(plan: &mut Plan, scenario: &Scenario, app: &App) {
     }
 }
 
+/// Delays a plan whose faults, or most of whose operations, would meet no cluster yet.
+fn leave_time_to_found(plan: &mut Plan) {
+    let times = plan.faults.iter().filter_map(|fault| if let When::At(at) = fault.when { Some(at.0) } else { None });
+    let ready_ns = plan.engine.election_timeout.high.0.saturating_mul(FOUNDING_TIMEOUTS);
+    let delay_ns =
+        ready_ns.saturating_sub(times.fold(plan.safety.0 / 2, u64::min)).min(SAFETY_MAX.0.saturating_sub(plan.safety.0));
+    plan.safety.0 += delay_ns;
+    for Fault { when, ends, .. } in &mut plan.faults {
+        // A trigger that counts from the beginning may wait for the first election.
+        match when {
+            When::On { after: Nanos(0), .. } | When::DiskOp { after: Nanos(0), .. } => {}
+            When::At(at) | When::On { after: at, .. } | When::DiskOp { after: at, .. } => at.0 += delay_ns,
+        }
+        if let Ends::At(at) = ends {
+            at.0 += delay_ns;
+        }
+    }
+}
+
+/// Returns whether a start is part of a plain founding. That skips the wait for an earlier cluster, which would take a second.
+pub(super) fn founds_at_once(start: &Start<'_>) -> bool {
+    start.boot.0 == 1 && start.config.plan.faults.iter().any(|fault| fault.id == DEPLOY)
+}
+
 /// The same plan for bare nodes. `None` if the user's code or the scenario asks for handles.
 pub(super) fn without_handles(plan: &Plan, app: &App) -> Option<Plan> {
     let mut bare = plan.clone();
-    bare.faults.pop_if(|last| last.what == What::deploy() && !app.needs_handles())?;
+    bare.faults.pop_if(|last| last.id == DEPLOY && !app.needs_handles())?;
     bare.engine.database = app.new.code.has_files();
     bare.faults.iter().all(|fault| !fault.what.is_of_deployment()).then_some(bare)
 }
 
 fn needs_bare_nodes(plan: &Plan, app: &App) -> bool {
-    let code = &app.new.code;
-    let is_beyond_handles = |Fault { what, ends, outside_atlas, .. }: &Fault| {
-        let is_impossible = code.has_files() && moves_folder(what);
-        is_impossible || *outside_atlas || *ends == Ends::Never
-    };
+    let is_beyond_handles =
+        |it: &Fault| it.outside_atlas || it.ends == Ends::Never || app.new.code.has_files() && moves_folder(&it.what);
     let has_exact_end = plan.expect != Expect::Pass || plan.never.iter().any(|mark| *mark != Mark::Drilled);
     // Half of the seeds are enough to reach a mark, or to try a setting.
-    let may_miss =
-        plan.safety < SAFETY_MIN || plan.engine.witnesses > 0 || plan.sometimes.iter().any(|it| !COMMON_MARKS.contains(it));
+    let may_miss = plan.engine.witnesses > 0 || plan.sometimes.iter().any(|it| !COMMON_MARKS.contains(it));
     has_exact_end || plan.faults.iter().any(is_beyond_handles) || may_miss && plan.seed.is_multiple_of(2)
 }
 

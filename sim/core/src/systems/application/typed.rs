@@ -12,6 +12,7 @@ use squall_raft::types::{LogIndex, Term};
 use squall_raft::{Applying, BuildError, Raft, StateMachine};
 
 use super::commands::{Commands, Drawn};
+use super::nodes::founds_at_once;
 use super::value;
 use crate::disk::Volume;
 use crate::runner::panics;
@@ -153,7 +154,8 @@ impl<M: Testable> Code for Rules<M> {
     }
 
     fn start<'a>(&self, start: Start<'a>, volume: Volume, wrap: Wrap) -> Task<'a, Result<Member, BuildError>> {
-        Box::pin(start.of(Raft::<M>::builder_with("", &self.name, self.opened(volume)).wrap(wrap)))
+        let builder = Raft::<M>::builder_with("", &self.name, self.opened(volume)).at_new_address(founds_at_once(&start));
+        Box::pin(start.of(builder.wrap(wrap)))
     }
 
     fn state_fault(&self, machine: &AnyMachine) -> Option<String> {

@@ -26,7 +26,7 @@ const PAYLOAD_SHOWN: usize = 48;
 /// The texts of a user's commands, answers and states.
 pub(crate) trait OwnWords: Send + Sync {
     fn command(&self, bytes: &[u8]) -> Option<String>;
-    fn answer(&self, bytes: &Bytes) -> String;
+    fn answer(&self, bytes: &Bytes) -> Option<String>;
     fn state(&self, machine: &AnyMachine) -> Option<String>;
 }
 
@@ -130,12 +130,18 @@ pub fn name<S: StateMachine>(event: &WorldEvent<'_, Node<S>>) -> String {
 /// Bytes of a client. Long ones are cut: the beginning tells values apart.
 struct Payload<'a>(&'a Bytes);
 
+/// A payload in the user's words. Beside those, the engine's own payloads show only their length.
+fn payload(bytes: &Bytes, words: fn(&dyn OwnWords, &Bytes) -> Option<String>) -> String {
+    let Some(own) = OWN_WORDS.get() else { return Payload(bytes).to_string() };
+    words(&**own, bytes).map_or_else(|| format!("({} bytes)", bytes.len()), |text| format!("`{text}`"))
+}
+
 fn command_text(bytes: &Bytes) -> String {
-    OWN_WORDS.get().and_then(|own| own.command(bytes)).map_or_else(|| Payload(bytes).to_string(), |text| format!("`{text}`"))
+    payload(bytes, |own, bytes| own.command(bytes))
 }
 
 fn answer_text(bytes: &Bytes) -> String {
-    OWN_WORDS.get().map_or_else(|| Payload(bytes).to_string(), |own| own.answer(bytes))
+    payload(bytes, |own, bytes| own.answer(bytes))
 }
 
 impl fmt::Display for Payload<'_> {
@@ -177,6 +183,7 @@ impl fmt::Display for Answered<'_> {
             Reply::Applied { index, output } => write!(f, "applied at {index}: {}", answer_text(output)),
             Reply::Answered { applied, output } => write!(f, "read at {applied}: {}", answer_text(output)),
             Reply::Refused(why) => write!(f, "refused: {why:?}"),
+            Reply::SnapshotBytes(bytes) => write!(f, "{} bytes of a snapshot", bytes.len()),
             Reply::Unknown => f.write_str("unknown"),
             Reply::SessionExpired => f.write_str("session expired"),
             Reply::Forgotten => f.write_str("forgotten"),

@@ -16,6 +16,7 @@ use crate::scenario::Nanos;
 use crate::systems::handle::host::Sim;
 use crate::systems::handle::report;
 use crate::systems::handle::service::Work;
+use crate::systems::squall::words::OWN_WORDS;
 
 /// A planned operation on its way to the process that carries it out.
 #[derive(Clone, Debug)]
@@ -210,7 +211,10 @@ impl fmt::Display for Report {
         match self {
             Self::Invoked(call) => write!(f, "calls {call}"),
             Self::Returned(end) => end.fmt(f),
-            Self::Effected(effected) => write!(f, "carries out the command of entry {}", effected.at.index),
+            Self::Effected(effected) => match OWN_WORDS.get().and_then(|own| own.command(&effected.command)) {
+                Some(text) => write!(f, "carries out `{text}` at entry {}", effected.at.index),
+                None => write!(f, "carries out the command of entry {}", effected.at.index),
+            },
             Self::Told(Leadership { term, leader: Some(id), .. }) => write!(f, "is told that member {id} leads term {term}"),
             Self::Told(Leadership { term, .. }) => write!(f, "is told of no leader in term {term}"),
             Self::Tends { panics, .. } => f.write_str(if *panics { "panics in `tend`" } else { "tends its state" }),
