@@ -5,6 +5,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::fmt::{self, Write as _};
+use std::sync::{Arc, Mutex};
 
 use tracing::field::Field;
 use tracing::span::{Attributes, Id, Record};
@@ -13,10 +14,12 @@ use tracing::{Dispatch, Event, Metadata, Subscriber, dispatcher};
 
 use super::text::Seconds;
 
+type Lines = Arc<Mutex<Vec<(Origin, String)>>>;
+
 thread_local! {
     static ORIGIN: Cell<Option<Origin>> = const { Cell::new(None) };
     /// `None` unless an observer shows the lines.
-    static KEPT: RefCell<Option<Vec<(Origin, String)>>> = const { RefCell::new(None) };
+    static KEPT: RefCell<Option<Lines>> = const { RefCell::new(None) };
 }
 
 /// The node whose code runs, and the time.
@@ -61,10 +64,20 @@ pub fn keeping<T>(passes_on: bool, work: impl FnOnce() -> T) -> T {
         return work();
     }
     let outer = if passes_on { dispatcher::get_default(Dispatch::clone) } else { Dispatch::none() };
-    KEPT.set(Some(Vec::new()));
+    KEPT.set(Some(Lines::default()));
     let result = dispatcher::with_default(&Dispatch::new(Keeper(outer)), work);
     KEPT.set(None);
     result
+}
+
+/// Lets work for another thread keep its lines where this thread does.
+pub(crate) fn inherited(work: Box<dyn FnOnce() + Send>) -> Box<dyn FnOnce() + Send> {
+    let Some(lines) = KEPT.with_borrow(Clone::clone) else { return work };
+    let keeper = dispatcher::get_default(Dispatch::clone);
+    Box::new(move || {
+        KEPT.set(Some(lines));
+        dispatcher::with_default(&keeper, work);
+    })
 }
 
 /// Returns whether this thread is [keeping] lines.
@@ -75,7 +88,7 @@ pub fn are_kept() -> bool {
 
 /// The lines since the last call.
 pub(crate) fn take() -> Vec<(Origin, String)> {
-    KEPT.with_borrow_mut(|kept| kept.as_mut().map(std::mem::take)).unwrap_or_default()
+    KEPT.with_borrow(|kept| Some(std::mem::take(&mut *kept.as_ref()?.lock().ok()?))).unwrap_or_default()
 }
 
 /// The origin of a line that is kept. The engine's lines would repeat its events.
@@ -102,7 +115,9 @@ impl Subscriber for Keeper {
             event.record(&mut |field: &Field, value: &dyn fmt::Debug| {
                 let _ = if field.name() == "message" { write!(line, " {value:?}") } else { write!(line, " {field}={value:?}") };
             });
-            KEPT.with_borrow_mut(|kept| kept.get_or_insert_default().push((origin, line.replace('\n', " "))));
+            KEPT.with_borrow(|kept| {
+                kept.iter().flat_map(|kept| kept.lock()).for_each(|mut all| all.push((origin, line.replace('\n', " "))))
+            });
         }
         if self.0.enabled(about) {
             self.0.event(event);

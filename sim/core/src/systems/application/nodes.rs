@@ -68,7 +68,8 @@ fn leave_time_to_found(plan: &mut Plan) {
 
 /// Returns whether a start is part of a plain founding. That skips the wait for an earlier cluster, which would take a second.
 pub(super) fn founds_at_once(start: &Start<'_>) -> bool {
-    start.boot.0 == 1 && start.config.plan.faults.iter().any(|fault| fault.id == DEPLOY)
+    let plain = What::deploy();
+    start.boot.0 == 1 && start.config.plan.faults.iter().any(|fault| fault.what == plain)
 }
 
 /// The same plan for bare nodes. `None` if the user's code or the scenario asks for handles.

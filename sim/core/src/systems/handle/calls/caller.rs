@@ -48,6 +48,10 @@ impl system::Caller<Handles> for Caller {
             Work::Own { is_outside } => is_outside,
             _ => (plan.seed ^ client.id).is_multiple_of(2),
         };
+        // A user's code stays at one member for a while. Otherwise all clients would soon wait at the one that is paused.
+        if matches!(work, Work::Own { .. }) && !is_healed {
+            sampler = Sampler(plan.seed.wrapping_add(client.id).wrapping_add(context.now_ns / (1_700 * MS)));
+        }
         let wait_ns = match (is_healed, service.is_built_in()) {
             (true, _) => plan.engine.election_timeout.high.0.saturating_mul(7).max(2_000 * MS),
             (false, true) => client.timeout.0,

@@ -143,7 +143,8 @@ impl Ledger {
         self.first_reads.iter().try_for_each(|read| read.confirm_read(reference, 0))?;
         for Entry { effected: Effected { at, command, .. }, at_ns, claim, reads } in &self.entries {
             let right = reference.apply(at, command).map_err(|(property, what)| {
-                let message = format!("`{}` at entry {} {what}", reference.command_text(command), at.index);
+                let sender = claim.as_ref().map(|claim| format!(" of client {}", claim.end.call.client)).unwrap_or_default();
+                let message = format!("`{}`{sender} at entry {} {what}", reference.command_text(command), at.index);
                 (Violation::new(property, message), Some(*at_ns))
             })?;
             claim.iter().try_for_each(|claim| claim.confirm(&right).map_err(|broken| claim.wrong("at", at.index.0, broken)))?;
