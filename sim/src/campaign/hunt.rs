@@ -83,7 +83,7 @@ pub fn hunt(quarry: Quarry, budget: &Budget<'_>) -> Result<Hunted, SettingsError
         is_about || is_released && !source.scenario().is_ok_and(|scenario| scenario.swarm)
     };
     let scripts: Vec<Source> = bundled().into_iter().filter(is_script).collect();
-    let runs_it = |name: &str| has_handles(name) || !quarry.bug.is_some_and(Mutant::is_in_handle);
+    let runs_it = |name: &str| quarry.bug.is_none_or(|bug| bug.is_in_handle() == has_handles(name));
     let turns = Turns::of(quarry.base_seed, |name| runs_it(name) && scripts.iter().all(|script| script.name != name));
     let how = How { arena: quarry.arena, bug: quarry.bug, ..How::default() };
     let (began, mut cpu_ns_apart) = (cpu_ns(), 0);
