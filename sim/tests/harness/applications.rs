@@ -42,7 +42,7 @@ impl<const VERSION: u32> Machine for Total<VERSION> {
 
 async fn careless(raft: Raft<Queue, Sim>, command: Command, _: Context) -> Result<Answer, Failure> {
     let hasty = raft.within(Duration::from_millis(60));
-    if matches!(command, Command::Count) && mistake() == "local" {
+    if matches!(command, Command::Count) && mistake() == "local" && raft.status().is_leader() {
         return raft.read_with(Consistency::Local, |queue| queue.query(command).expect("a query")).await;
     }
     match (hasty.apply(command.clone()).await, mistake(), &command) {
@@ -127,10 +127,11 @@ pub fn the_record_of_an_async_client_shrinks() {
 pub fn service_code_must_keep_the_promises_of_apply() {
     let package = package("app-service", CUT);
     package.run(("app-service", ""), "", 0);
-    for (mistake, expected) in [("retry", "takes effect twice"), ("denial", "excludes that"), ("local", "no state in that time")]
-    {
+    for (mistake, expected) in [("retry", "takes effect twice"), ("denial", "excludes that")] {
         has(&package.run(("app-service", mistake), FIND, 10), &[expected]);
     }
+    let paused = self::package("app-paused", &CUT.replace("Cut(OneWay(from: Others, to: Leader))", "Pause(Leader)"));
+    has(&paused.run(("app-service", "local"), FIND, 10), &["no state in that time"]);
 }
 
 pub fn two_versions_meet() {

@@ -32,7 +32,7 @@ impl Deployed {
 
     pub(super) async fn run_tasks(&self, member: Member) {
         let (member, env) = (&member, member.env());
-        let mut tasks = Vec::from_iter(self.actors(env).tasks.iter().map(|(name, task)| {
+        let tasks = self.actors(env).tasks.iter().map(|(name, task)| -> Task<'_, ()> {
             Box::pin(async move {
                 let begin = || task(member.clone(), Context::new(self, env, env.entropy()));
                 while let Err(failure) = self.guarded("in a task", begin()).await {
@@ -40,12 +40,29 @@ impl Deployed {
                     env.sleep(PAUSE_NS).await;
                 }
             })
-        }));
-        poll_fn(|context| {
-            tasks.retain_mut(|task| task.as_mut().poll(context).is_pending());
-            if tasks.is_empty() { Poll::Ready(()) } else { Poll::Pending }
-        })
-        .await;
+        });
+        let mut tasks = Vec::from_iter(tasks);
+        if self.actors(env).service.is_some() {
+            tasks.push(Box::pin(self.read_after_pauses(member)));
+        }
+        all(tasks).await;
+    }
+
+    /// Repeats recent reads when a paused process goes on. A real request may then be served before the node's timers fire, but
+    /// the world hands it over only after them.
+    async fn read_after_pauses(&self, member: &Member) {
+        let env = member.env();
+        loop {
+            let due = env.now().plus_ns(PAUSE_NS);
+            env.sleep_until(due).await;
+            if env.now() > due.plus_ns(PAUSE_NS) {
+                let read = |text: String| -> Task<'_, ()> {
+                    Box::pin(async move { drop(self.serve(&text, member.clone(), env).await) })
+                };
+                let reads = lock(&self.0.served).recent_reads();
+                all(reads.into_iter().map(read).collect()).await;
+            }
+        }
     }
 
     pub(super) async fn run_operation(&self, text: &str, via: Via) -> Result<String, Failure> {
@@ -104,4 +121,13 @@ impl Deployed {
         lock(served).operations[place].end = Some((result.clone(), now().at_ns));
         result
     }
+}
+
+/// Waits for several futures at once.
+async fn all(mut tasks: Vec<Task<'_, ()>>) {
+    poll_fn(|context| {
+        tasks.retain_mut(|task| task.as_mut().poll(context).is_pending());
+        if tasks.is_empty() { Poll::Ready(()) } else { Poll::Pending }
+    })
+    .await;
 }

@@ -18,6 +18,8 @@ use crate::systems::application::typed::NO_ANSWER;
 use crate::systems::handle::calls::{Entry, Ledger};
 use crate::systems::handle::service::Reference as _;
 
+const RECENT_READS: usize = 8;
+
 /// An operation that service code has carried out.
 pub(super) struct Operation {
     pub cluster: Cluster,
@@ -68,6 +70,12 @@ impl Operation {
 impl Served {
     pub fn note_sent(&mut self, command: &Bytes) {
         self.present.map_or(&mut self.others, |at| &mut self.operations[at].sent).push(command.clone());
+    }
+
+    /// The texts of the last operations that got an answer without a command.
+    pub fn recent_reads(&self) -> Vec<String> {
+        let reads = self.operations.iter().rev().filter(|it| it.sent.is_empty() && it.answer().is_some());
+        reads.take(RECENT_READS).map(|it| it.text.clone()).collect()
     }
 
     pub fn judge(&self, trial: &Trial, ledger: &Ledger) -> Result<(), WrongAnswer> {
