@@ -222,7 +222,7 @@ impl Occurrences<'_> {
             scenario::When::Between(low, high) => self.timed(Range { low: *low, high: *high }, faults),
             scenario::When::On { event: Event::Anything, who, nth, after, plus, times } => {
                 for n in 1..=*times {
-                    let event = one_of(&Event::ALL, &mut self.stream);
+                    let event = one_of(&scenario::vocabulary::events(), &mut self.stream);
                     let nth = self.sampler.pick(&mut self.stream, *nth) * self.stream.between(1, event.commonness());
                     let plus = self.sampler.pick(&mut self.stream, *plus);
                     self.push(n, When::On { event, who: who.clone(), nth, after: *after, plus }, Nanos(0), faults);

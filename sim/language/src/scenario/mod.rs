@@ -25,6 +25,8 @@ pub mod template;
 #[doc(hidden)]
 pub mod text;
 pub mod validate;
+#[doc(hidden)]
+pub mod vocabulary;
 mod words;
 
 #[expect(deprecated, reason = "they stay for those who use them")]

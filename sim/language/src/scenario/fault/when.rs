@@ -2,9 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Target;
+use super::{MessageKind, Target};
 use crate::scenario::nanos::Nanos;
 use crate::scenario::range::{Range, given};
+use crate::scenario::vocabulary::{self, OwnMark};
 
 /// Defines the events. The number of a row says how common the event is: [`Event::Anything`] waits up to so many times longer.
 macro_rules! events {
@@ -16,17 +17,24 @@ macro_rules! events {
             $($(#[$doc])* $name,)+
             /// Any other event, drawn for each occurrence of the fault. A plan has the drawn event.
             Anything,
+            /// The node of a user's protocol sent a message of this kind.
+            Sent(#[serde(deserialize_with = "vocabulary::kind")] MessageKind),
+            /// The node of a user's protocol handled a message of this kind.
+            Received(#[serde(deserialize_with = "vocabulary::kind")] MessageKind),
+            /// The node of a user's protocol reached this mark.
+            Mark(OwnMark),
         }
 
         impl Event {
-            /// Every event that can happen.
+            /// Every event that can happen in the engine.
             pub const ALL: [Self; [$($common),+].len()] = [$(Self::$name,)+];
 
             /// A rough number of its occurrences for each one of a rare event.
             pub(crate) const fn commonness(self) -> u64 {
                 match self {
                     $(Self::$name => $common,)+
-                    Self::Anything => 1,
+                    Self::Anything | Self::Mark(_) => 1,
+                    Self::Sent(_) | Self::Received(_) => 6,
                 }
             }
         }
