@@ -14,10 +14,8 @@ use crate::entropy::{Entropy, Owner};
 use crate::plan::short::{CALM_DISK, CALM_ENGINE, CALM_NETWORK};
 use crate::plan::{Fault, Plan, When};
 use crate::scenario::{Nanos, What};
+use crate::seeds::retry::START_EVENTS;
 use crate::story::chronicle::Chronicle;
-
-/// The start of a run costs as much as so many events.
-const START_EVENTS: u64 = 1_000;
 
 /// A plan and its failing run.
 #[derive(Clone, Debug)]
