@@ -1,5 +1,6 @@
 //! The test target of a user, as a user meets it. This program starts itself as that target, in a folder of its own.
 
+mod any_protocol;
 mod applications;
 mod drawing;
 mod jobs;
@@ -39,6 +40,8 @@ impl Package {
     fn run(&self, (system, mistake): (&str, &str), arguments: &str, code: i32) -> String {
         let mut command = Command::new(std::env::current_exe().expect("this program"));
         command.args(arguments.split_whitespace()).current_dir(&self.0).env(SYSTEM, system).env(systems::MISTAKE, mistake);
+        // Only the shortest runs try their records with other seeds.
+        command.env("BUG", mistake).env("SQUALL_RETRY", if system == "lone" { "1" } else { "0" });
         let output = command.env("SQUALL_SEED", "1").env("SQUALL_SEEDS", "2").env_remove("CI").output().expect("it starts");
         let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         assert_eq!(output.status.code(), Some(code), "{said}");
@@ -82,7 +85,10 @@ fn a_failure_is_recorded_replayed_and_a_regression_test_from_then_on() {
         &package.run(("other", ""), &format!("squall replay {record}"), 2),
         &["of the system Sum, expected one of the system Other"],
     );
-    has(&package.run(("other", ""), "", 0), &["1 passed"]);
+    has(
+        &package.run(("other", ""), "", 0),
+        &["1 passed", "1 ignored", r#"of "Sum" and this target tests "Other""#, r#"`system: "Other"`"#],
+    );
     let refused =
         squall_sim::seeds::record::Record::read(&package.0.join(&record)).expect_err("it is not of the key-value store");
     has(&refused.to_string(), &["of the system Sum, expected one of Squall's key-value store"]);
@@ -223,6 +229,21 @@ fn a_rate_shrinks_to_a_single_message_and_a_hunt_excuses_its_open_record() {
     package.run(("lone", "pinged"), &format!("{hunt}/missing"), 2);
 }
 
+fn a_record_whose_trace_has_changed_goes_on_guarding() {
+    let (package, shifted) = (Package::new("shifted", ""), ("lone", "shifted"));
+    package.run(("lone", "unlucky"), "squall hunt --runs 40 --seed 1 --jobs 1 --failures 1", 10);
+    let record = package.record();
+    package.run(shifted, &format!("squall replay {record}"), 0);
+    let said = package.run(shifted, &record, 101);
+    has(&said, &["its trace has changed, so its plan was tried with", "bad luck"]);
+    let again = said.lines().find_map(|line| line.strip_prefix("  again: ")?.split_once(" -- ")).expect("a command");
+    package.run(shifted, again.1, 10);
+    has(&package.run(LONE, &record, 0), &["other seeds; the failure has not come back"]);
+    let text = std::fs::read_to_string(package.0.join(&record)).expect("a record");
+    std::fs::write(package.0.join(&record), text.replace("status: New", "status: Open(\"later\")")).expect("a file");
+    has(&package.run(shifted, &record, 0), &["so it is still open"]);
+}
+
 fn a_raft_with_drawn_ids_passes_and_gets_orders() {
     let faults = r#"faults: [(when: At("350ms"), what: Change(without: Follower))], sometimes: ["members_changed"],"#;
     let package = Package::new("raft", faults);
@@ -291,6 +312,11 @@ fn main() -> ExitCode {
         faults_that_a_protocol_cannot_meet_are_counted,
         mistakes_in_a_protocol_are_named,
         a_rate_shrinks_to_a_single_message_and_a_hunt_excuses_its_open_record,
+        a_record_whose_trace_has_changed_goes_on_guarding,
+        any_protocol::a_gossip_map_passes_and_its_bugs_break_its_own_rules,
+        any_protocol::misspelt_names_of_a_protocol_are_refused_at_their_place,
+        any_protocol::a_protocol_is_judged_by_its_own_model_and_rules,
+        any_protocol::the_guide_for_protocols_shows_code_that_runs,
         a_raft_with_drawn_ids_passes_and_gets_orders,
         mistakes_in_a_raft_are_named,
     ];

@@ -85,6 +85,6 @@ pub fn main(system: &str) -> ExitCode {
         "other" => sum.named("Other").main(),
         "misspelt" => sum.without("Rest").main(),
         "bytes" => squall_sim::subject_main("Bytes", squall_sim::run::subject::KvSubject, &["single-node"]),
-        other => crate::drawing::main(other),
+        other => crate::any_protocol::main(other).unwrap_or_else(|| crate::drawing::main(other)),
     }
 }

@@ -323,7 +323,7 @@ impl Fields for Occurrences<'_> {
     fn messages(&mut self, _: &'static str, kinds: &mut Vec<MessageKind>) {
         if kinds.is_empty() {
             let mut left: Vec<MessageKind> = MessageKind::all().collect();
-            for _ in 0..self.stream.between(1, 2) {
+            for _ in 0..self.stream.between(1, 2).min(left.len() as u64) {
                 let place = self.stream.below(left.len() as u64);
                 kinds.push(left.remove(usize::try_from(place).unwrap_or_default()));
             }

@@ -138,7 +138,11 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 }
 
 /// Searches a history for an order that a model allows.
-fn search<M: Model>(model: &M, operations: Vec<Operation<M::Input, M::Output>>, search_max: u64) -> Option<WrongAnswer> {
+pub(crate) fn search<M: Model>(
+    model: &M,
+    operations: Vec<Operation<M::Input, M::Output>>,
+    search_max: u64,
+) -> Option<WrongAnswer> {
     let history = match History::new(operations) {
         Ok(history) => history,
         Err(error) => return Some((Violation::new(Property::GaveUp, format!("the history is no history: {error}")), None)),

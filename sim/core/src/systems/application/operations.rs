@@ -147,7 +147,7 @@ impl Operations {
     }
 }
 
-/// Takes `operations` and the user's marks out of a scenario's text. A protocol has no operations of its own.
+/// Takes `operations` and the user's marks out of a scenario's text. A key-value protocol has no operations of its own.
 pub(crate) fn split(
     source: &Source,
     is_bundled: bool,
@@ -213,7 +213,7 @@ pub(crate) fn split(
 }
 
 /// The text of a planned command.
-pub(super) fn command(operation: &Operation) -> &str {
+pub(crate) fn command(operation: &Operation) -> &str {
     if let Op::Put(value) = &operation.op { value.tag() } else { "" }
 }
 
@@ -224,7 +224,7 @@ pub(super) fn client(planned: &str) -> Option<(&str, u64)> {
 }
 
 /// Checks that each operation of a record or a script is still a command of the state machine.
-pub(super) fn admit(clients: &[Client], path: &Path, is_query: IsQuery<'_>, name: &str) -> Result<(), Invalid> {
+pub(crate) fn admit(clients: &[Client], path: &Path, is_query: IsQuery<'_>, name: &str) -> Result<(), Invalid> {
     for (at, client) in clients.iter().enumerate() {
         for (n, operation) in client.operations.iter().enumerate() {
             reuse::check(command(operation), is_query).map_err(|why| Invalid {

@@ -18,7 +18,7 @@ pub struct MessageKind(&'static str);
 impl MessageKind {
     /// Every kind, in the order of the engine's table. The test target of a protocol that lists its own kinds has those instead.
     pub fn all() -> impl ExactSizeIterator<Item = Self> {
-        Vocabulary::with_kinds().map_or(&Body::KINDS[..], |own| own.kinds).iter().map(|name| Self(name))
+        Vocabulary::with_kinds().map_or(Body::KINDS, |own| own.kinds).iter().map(|name| Self(name))
     }
 
     /// The kind of this name.
