@@ -107,7 +107,12 @@ impl Local {
         };
         self.early.take();
         self.report(Report::Serves);
-        let exit = async { self.exit(Exit::Ended(member.ended().await)) };
+        let exit = async {
+            let why = member.ended().await;
+            // The calls that the end has woken return first, so that their failures are judged.
+            self.env.sleep(1).await;
+            self.exit(Exit::Ended(why));
+        };
         tokio::join!(biased; calls::beside(Rc::clone(&self)), exit, self.config.service.beside(member.clone()));
     }
 

@@ -94,7 +94,7 @@ pub struct Swarm {
     pub has_bursts: bool,
     has_elections: bool,
     has_snapshots: bool,
-    has_long_values: bool,
+    pub has_long_values: bool,
     /// True if servers have little room for requests and answers.
     pub is_tight: bool,
 }

@@ -119,7 +119,6 @@ pub enum Report {
     Told(Leadership),
     /// The built-in `tend` has looked at its state.
     Tends {
-        version: u32,
         panics: bool,
     },
     /// Two views of one handle contradict each other.
@@ -217,7 +216,7 @@ impl fmt::Display for Report {
             },
             Self::Told(Leadership { term, leader: Some(id), .. }) => write!(f, "is told that member {id} leads term {term}"),
             Self::Told(Leadership { term, .. }) => write!(f, "is told of no leader in term {term}"),
-            Self::Tends { panics, .. } => f.write_str(if *panics { "panics in `tend`" } else { "tends its state" }),
+            Self::Tends { panics } => f.write_str(if *panics { "panics in `tend`" } else { "tends its state" }),
             Self::Overdue(call) => write!(f, "{call} is still under way"),
             Self::Contradiction(text) => f.write_str(text),
         }
@@ -248,7 +247,7 @@ impl HashEncode for Report {
             Self::Returned(end) => (1, end.found().map_or(0, |found| 1 + found.index.unwrap_or_default())),
             Self::Effected(effected) => (2, effected.at.index.0),
             Self::Told(leadership) => (3, leadership.term.0),
-            Self::Tends { panics, .. } => (4, (*panics).into()),
+            Self::Tends { panics } => (4, (*panics).into()),
             Self::Contradiction(_) | Self::Overdue(_) => (5, 0),
         };
         sink.pair(kind, number);

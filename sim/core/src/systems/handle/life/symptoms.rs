@@ -102,7 +102,7 @@ impl Health {
             }
             Report::Symptom(Symptom::Panics(index)) => chart.panicked_at = Some(index),
             Report::Call(calls::Report::Effected(_)) => (chart.flaw, chart.knows_flaw) = (flaw, true),
-            Report::Call(calls::Report::Tends { panics: true, .. }) => {
+            Report::Call(calls::Report::Tends { panics: true }) => {
                 (chart.tend_failed_ns, chart.tend_resumed_ns) = (Some(ns), None)
             }
             Report::Call(calls::Report::Tends { .. }) => _ = chart.tend_resumed_ns.get_or_insert(ns),
@@ -127,9 +127,6 @@ impl HandleHooks {
         let defect = defect_of(cx, fault).filter(|_| self.system.service.is_built_in());
         if !machines.is_empty() {
             cx.tried(fault, defect.is_some());
-        }
-        if matches!(defect, Some(Defect::Hangs | Defect::Unreadable)) {
-            cx.judge.calls.end_calm();
         }
         let defects = &mut cx.judge.health.defects;
         defects.retain(|(of, _)| *of != fault);

@@ -227,7 +227,7 @@ impl<const VERSION: u32> Machine for Store<VERSION> {
         loop {
             let look = raft.read_with(Consistency::Local, |store| store.0.commands % 4 == 1);
             let (is_due, panics) = (look.await.unwrap_or_default(), env.has(Defect::Tend));
-            Report::Tends { version: VERSION, panics }.send(env);
+            Report::Tends { panics }.send(env);
             if panics {
                 resume_unwind(Box::new(super::PANIC));
             }

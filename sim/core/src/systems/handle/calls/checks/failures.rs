@@ -37,6 +37,8 @@ impl Checks {
         let (is_command, verb) = (promise == Promise::Command, command.as_ref().map_or(Verb::Garble, |command| command.verb));
         let has_huge_answer =
             verb == Verb::Recite && command.as_ref().is_some_and(|it| long_bytes(it.id) > MESSAGE_BYTES as usize);
+        let may_be_new = command.is_none_or(|it| it.version > 1 || it.odd != Odd::Plain || it.new.len() > 4_096);
+        let gives_up_early = end.took_ns < call.patience.in_ns() && waits_to_the_end(begun, end);
         let is_order = matches!(promise, Promise::HandOver | Promise::Campaign | Promise::Snapshot | Promise::Backup);
         let is_hurried = call.patience.in_ns() < PROMPT_NS || self.waits_for_writes(begun);
         let is_troubled = !is_calm || is_hurried;
@@ -48,26 +50,26 @@ impl Checks {
             Failure::Invalid(_) if is_command => (verb == Verb::Garble, true),
             Failure::Invalid(_) => (promise.is_read() && matches!(verb, Verb::Tick | Verb::Mumble), true),
             Failure::Refused(Refused::TooLarge) => (call.bytes.len() as u64 + SESSION_BYTES > self.command_bytes_max, true),
-            Failure::Refused(Refused::Unreadable) => match command {
-                Some(Command { version, odd, new, .. }) => {
-                    let may_be_new = version > 1 || odd != Odd::Plain || new.len() > 4_096;
-                    (is_command && may_be_new, !is_calm || version > self.calm.oldest_version())
-                }
-                None => (matches!(call.method, Method::Command | Method::CommandAt), true),
-            },
-            Failure::Refused(Refused::MayNotCampaign) => (promise == Promise::Campaign, true),
-            Failure::Refused(Refused::NoSnapshot) => {
-                (matches!(promise, Promise::Snapshot | Promise::Backup), !is_calm || self.calm.may_lack_snapshot(begun.at.ns))
+            Failure::Refused(Refused::Unreadable) if verb == Verb::Garble => {
+                (matches!(call.method, Method::Command | Method::CommandAt), true)
             }
+            Failure::Refused(Refused::Unreadable) => (is_command && may_be_new, !is_calm),
+            Failure::Refused(Refused::MayNotCampaign) => (promise == Promise::Campaign, true),
+            Failure::Refused(Refused::NoSnapshot) => (
+                matches!(promise, Promise::Snapshot | Promise::Backup),
+                !is_calm || promise == Promise::Backup && self.calm.has_snapshot_since(begun.at.ns),
+            ),
             Failure::Refused(_) if call.method == Method::VerifyLeader => (true, !is_calm || !roster.seat(begun.at.node).leads),
             Failure::Refused(_) | Failure::Address(_) => {
                 (is_order || promise == Promise::Status, is_troubled || self.names_stranger(begun))
             }
             Failure::UnknownMember(_) => (is_order || promise == Promise::Status, true),
             Failure::Handover(_) => (promise == Promise::HandOver, is_troubled || !self.has_successor(begun)),
-            Failure::Unknown(_) => (is_command || is_order, is_troubled),
+            // A refusal or a lost session ends the repetitions, too.
+            Failure::Unknown(_) if is_command => (!gives_up_early || may_be_new || !self.calm.keeps_answers, is_troubled),
+            Failure::Unknown(_) => (is_order, is_troubled),
             Failure::NoMember(_) => (call.link.is_some() || end.end.is_some(), !is_calm),
-            Failure::OutOfTime(_) => (end.took_ns >= call.patience.in_ns() || !waits_to_the_end(begun, end), is_troubled),
+            Failure::OutOfTime(_) => (!gives_up_early, is_troubled),
             _ => (false, false),
         };
         FAILURES.demand(fits, "a failure names a cause that its call does not have")?;

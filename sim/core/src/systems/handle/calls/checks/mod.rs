@@ -124,11 +124,6 @@ impl Checks {
         }
     }
 
-    /// Excuses all later calls, because a program has a defect that they can feel.
-    pub(crate) const fn end_calm(&mut self) {
-        self.calm.end();
-    }
-
     fn ledger(&mut self, cluster: Cluster) -> usize {
         self.ledgers.iter().position(|ledger| ledger.cluster == cluster).unwrap_or_else(|| {
             self.ledgers.push(Ledger::new(cluster));
