@@ -2,10 +2,10 @@
 //!
 //! Version 2 charges more for a `Put`, and adds `Refund`. Each answer names the last command of its state, so a stale one always shows.
 
+use core::net::Ipv4Addr;
 use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::Ipv4Addr;
 use std::panic::resume_unwind;
 
 use serde::{Deserialize, Serialize};
