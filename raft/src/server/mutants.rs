@@ -3,8 +3,6 @@
 //! A start, a client and the typed adapter have no node's `Config`. So a simulator plants the mutant in the thread that polls them.
 //! Not here: their catalogue (`sim/docs/mutants.md`).
 
-#![expect(clippy::disallowed_macros, reason = "the guard leaves nothing behind")]
-
 use std::cell::Cell;
 
 use crate::mutants::Mutant;
