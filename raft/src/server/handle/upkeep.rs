@@ -89,6 +89,8 @@ impl Upkeep {
                 continue;
             }
             inner.ask_about_removal(theirs, address).await;
+            // A member may have connected during the questions. It has told its address then, and this answer may be older.
+            let own = &inner.status();
             for (member, address) in working_addresses(theirs, address).filter(|(id, _)| *id != own.id && !reaches(own, *id)) {
                 inner.hear_address(member, address);
             }
