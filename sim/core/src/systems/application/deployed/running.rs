@@ -1,6 +1,7 @@
 //! Runs a user's tasks, clients and service code in a process.
 
 use std::future::poll_fn;
+use std::pin::pin;
 use std::task::Poll;
 
 use squall_raft::Failure;
@@ -89,11 +90,12 @@ impl Deployed {
             Via::Outside(remote) => named(&self.actors(env).remote_clients, name).map(|client| client(remote, cx)),
         };
         let Some(work) = work else { return Ok("skipped by the old version".to_owned()) };
-        tokio::select! {
-            biased;
-            result = self.guarded("in a client", work) => result.map(|()| "done".to_owned()),
-            () = env.sleep(CLIENT_NS_MAX) => Ok("dropped".to_owned()),
-        }
+        let (mut work, mut limit) = (pin!(self.guarded("in a client", work)), pin!(env.sleep(CLIENT_NS_MAX)));
+        poll_fn(|context| match work.as_mut().poll(context) {
+            Poll::Ready(result) => Poll::Ready(result.map(|()| "done".to_owned())),
+            Poll::Pending => limit.as_mut().poll(context).map(|()| Ok("dropped".to_owned())),
+        })
+        .await
     }
 
     async fn serve(&self, text: &str, member: Member, env: &Sim) -> Result<String, Failure> {
