@@ -9,6 +9,7 @@ mod failures;
 mod ledger;
 mod results;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use squall_checkers::history::{Operation, Outcome};
@@ -215,8 +216,9 @@ impl Checks {
         let first = self.calls.iter().find(|begun| begun.call.client != 0).map(|begun| begun.ledger);
         let counts =
             |begun: &Begun| Some(begun.ledger) == first && (begun.call.promise() == Promise::Command || self.is_fresh(begun));
+        let mut busy_ns = BTreeMap::new();
         let operation = |(id, begun): (u64, &Begun)| {
-            let (client, bytes, invoked_at) = (begun.call.client, &begun.call.bytes, begun.at.ns);
+            let (mut client, bytes, invoked_at) = (begun.call.client, &begun.call.bytes, begun.at.ns);
             let (outcome, returned_at) = match &begun.end {
                 Some((end, ns)) if end.had_no_effect() => (Outcome::Fail, *ns),
                 Some((end, ns)) => {
@@ -224,6 +226,11 @@ impl Checks {
                 }
                 None => (Outcome::Unknown, invoked_at),
             };
+            // A client of a history has one call at a time, so further ones get other numbers.
+            while busy_ns.get(&client) >= Some(&invoked_at) {
+                client += 1_000;
+            }
+            busy_ns.insert(client, returned_at);
             let rank = if begun.call.promise().is_read() { 1 + id } else { 0 };
             let witness = begun.count.map(|count| count as u64 * (1 + self.calls.len() as u64) + rank);
             (Operation { id, client, input: bytes.clone(), outcome, invoked_at, returned_at }, witness)
