@@ -101,6 +101,7 @@ pub const EDGES: &[Edge] = &[
     ),
     ("sim/core/src/systems/squall/madsim/mod.rs", &[Ban::Threads], "asks whether a panic unwinds past it"),
     ("sim/core/src/systems/squall/madsim/env.rs", &[Ban::Outside], "addresses of machines, which are names and no sockets"),
+    ("sim/core/src/systems/handle/calls/methods.rs", &[Ban::Outside], "its test reads the sources of the handle"),
     ("sim/src/campaign/sweep.rs", &[Ban::Threads], "threads between runs, never inside of one"),
     ("sim/core/src/runner/cpu.rs", &[Ban::Clock], "CPU time between runs, never inside of one"),
     ("sim/src/campaign/in_order.rs", &[Ban::Threads], "threads for whole runs, whose results are taken in a fixed order"),
