@@ -12,7 +12,6 @@
 //! modules out. Their sources are best read in the order of their declaration.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
-#![cfg_attr(all(feature = "mutants", feature = "driver"), expect(clippy::disallowed_macros, reason = "the mutant of a handle"))]
 
 pub mod types;
 

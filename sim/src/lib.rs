@@ -52,7 +52,7 @@ pub mod protocol;
 
 #[cfg(feature = "harness")]
 #[doc(inline)]
-pub use harness::{Context, Draw, Held, Sim, Storm, Testable, subject_main};
+pub use harness::{Draw, Storm, Testable, subject_main};
 #[doc(inline)]
 pub use squall_core::disk::Volume;
 #[doc(inline)]

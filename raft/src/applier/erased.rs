@@ -17,10 +17,10 @@ impl AnyMachine {
         Self(Box::new(machine))
     }
 
-    /// The state machine inside, or one that it wraps, if it has this type.
+    /// The state machine inside, if it has this type.
     #[must_use]
     pub fn downcast_ref<S: Any>(&self) -> Option<&S> {
-        (&*self.0 as &dyn Any).downcast_ref().or_else(|| self.0.wrapped()?.downcast_ref())
+        (&*self.0 as &dyn Any).downcast_ref()
     }
 }
 
@@ -76,7 +76,6 @@ erase! {
         fn persisted() -> Option<Bytes>;
         fn has_light_snapshots() -> bool;
         fn wants_snapshot() -> bool;
-        fn wrapped() -> Option<&AnyMachine>;
     }
     making {
         fn view();

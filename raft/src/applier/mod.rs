@@ -126,12 +126,6 @@ pub trait StateMachine: Clone {
     fn wants_snapshot(&self) -> bool {
         false
     }
-
-    /// The state machine that this one only watches for a simulator. Reads of a handle look at that one.
-    #[doc(hidden)]
-    fn wrapped(&self) -> Option<&erased::AnyMachine> {
-        None
-    }
 }
 
 /// The place of a command in the log. It is the same at all members, and at each replay.

@@ -11,9 +11,8 @@ use serde::{Deserialize, Serialize};
 use super::findings::Findings;
 use super::shard::Shard;
 use super::sweep::Job;
-use super::turns::{HANDLES_ONE_IN, has_handles, is_general};
 use crate::entropy::v1::mix;
-use crate::scenario::Mark;
+use crate::scenario::{GENERAL, Mark};
 
 /// The number of runs of a generation. Workers wait for each other at its end, so it should last some seconds.
 const RUNS: u64 = 512;
@@ -189,20 +188,11 @@ impl Exploration {
     }
 
     /// The number of runs of each scenario in the present generation: one for each, and the others by weight. Runs in search
-    /// of a mark come on top. A general scenario gets as many runs as all others of its system together, or more, so that handles
-    /// have their share.
+    /// of a mark come on top. The general scenario gets as many runs as all others together.
     fn shares(&self) -> Vec<u64> {
         let mut shares = self.weighted_shares();
-        let mut double = |handles: bool| {
-            let system = || (0..shares.len()).filter(|at| has_handles(&self.scenarios[*at].name) == handles);
-            let general = system().find(|at| is_general(&self.scenarios[*at].name))?;
-            let others = system().map(|at| shares[at]).sum::<u64>() - shares[general];
-            shares[general] = shares[general].max(others);
-            Some((general, others + shares[general]))
-        };
-        if let (Some((bare, bare_runs)), Some((handles, handle_runs))) = (double(false), double(true)) {
-            shares[handles] += (bare_runs / (HANDLES_ONE_IN - 1)).saturating_sub(handle_runs);
-            shares[bare] += (handle_runs * (HANDLES_ONE_IN - 1)).saturating_sub(bare_runs);
+        if let Some(general) = self.scenarios.iter().position(|scenario| scenario.name == GENERAL) {
+            shares[general] = shares[general].max(shares.iter().sum::<u64>() - shares[general]);
         }
         shares
     }
@@ -244,7 +234,6 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::scenario::GENERAL;
 
     /// Three scenarios. The last one has `swarm: true`.
     fn exploration(base_seed: u64, shard: &str) -> Exploration {
@@ -342,18 +331,6 @@ mod tests {
         let jobs = Exploration::new(7, Shard::default(), (0..150).map(named).collect()).jobs();
         for part in [&jobs[..], &jobs[..100]] {
             assert!((2 * part.iter().filter(|job| job.scenario == 9).count()).abs_diff(part.len()) <= 8);
-        }
-    }
-
-    #[test]
-    fn handles_have_their_share_of_each_part_of_a_generation() {
-        let names = ["general".to_owned(), "handles/general".to_owned()].into_iter();
-        let names = names.chain((2..150).map(|n| if n < 12 { format!("handles/{n}") } else { n.to_string() }));
-        let jobs =
-            Exploration::new(7, Shard::default(), names.map(|name| Explored::new(name, String::new(), false)).collect()).jobs();
-        for part in [&jobs[..], &jobs[..200]] {
-            let handles = part.iter().filter(|job| (1..12).contains(&job.scenario)).count() as u64;
-            assert!(handles.abs_diff(part.len() as u64 / HANDLES_ONE_IN) <= 8, "{handles} of {}", part.len());
         }
     }
 

@@ -21,7 +21,7 @@ mod histories;
 mod hunt;
 mod interrupt;
 pub(crate) mod loaded;
-pub(crate) mod logging;
+mod logging;
 mod output;
 pub(crate) mod program;
 mod progress;
@@ -59,7 +59,7 @@ pub fn main() -> ExitCode {
 pub(crate) fn main_with(command: &'static str, words: Vec<OsString>) -> ExitCode {
     crate::campaign::panics::keep_quiet();
     shell::set_command(command);
-    logging::install_subscriber(words.get(1).is_some_and(|command| command == "replay"));
+    logging::install_subscriber();
     #[cfg(feature = "mutants")]
     if std::env::var_os("SQUALL_UNORDERED").is_some() {
         crate::run::disorder::plant();

@@ -14,8 +14,6 @@ use super::{Refused, USAGE, diff, output, run, terminal};
 use crate::campaign::single::{How, Judged};
 use crate::campaign::verdict::Verdict;
 use crate::plan::Plan;
-use crate::run::finish::HANDLES;
-use crate::run::record::logs;
 use crate::run::record::state_at::StateAt;
 use crate::run::record::trace::{Filter, Tracer};
 use crate::scenario::Mark;
@@ -188,7 +186,8 @@ fn trace(
     let (from_ns, until_ns) = (arguments.from.unwrap_or(0), arguments.until.unwrap_or(u64::MAX));
     let tracer = Tracer::new(plan, out, from_ns, until_ns).only(filter(arguments)).with_state(state);
     // A panic in the system under test ends the trace early. A run that never ends has no trace. Both were judged already.
-    logs::keeping(true, || Ok(program().system.watch(plan, how, tracer)?.map_or(Ok(()), |tracer| tracer.finish().map(drop))))
+    let tracer = program().system.watch(plan, how, tracer)?;
+    Ok(tracer.map_or(Ok(()), |tracer| tracer.finish().map(drop)))
 }
 
 fn show(replayed: &Replayed, story: &[String]) {
@@ -207,11 +206,8 @@ fn show(replayed: &Replayed, story: &[String]) {
             None => "",
         };
         eprintln!("trace hash {}{same}; {} events, {} operations", hex(outcome.hash), outcome.events, outcome.operations);
-        let ignored: Vec<&str> = outcome.inexpressible.keys().copied().filter(|what| *what != HANDLES).collect();
-        if outcome.inexpressible.contains_key(HANDLES) {
-            eprintln!("this run has {}", super::summary::BARE_NODES);
-        }
-        if !ignored.is_empty() {
+        if !outcome.inexpressible.is_empty() {
+            let ignored: Vec<&str> = outcome.inexpressible.keys().copied().collect();
             eprintln!("{} cannot do: {}", program().lacking(&format!("the arena {}", replayed.judged.arena)), ignored.join(", "));
         }
         if outcome.marks.contains_key(&Mark::OlderReleaseLeftBehind) {
@@ -224,8 +220,7 @@ fn show(replayed: &Replayed, story: &[String]) {
     match failure {
         None => eprintln!("{}", replayed.judged.verdict().name()),
         Some(failure) => {
-            let (what, message) = failure.headed();
-            eprintln!("{what} is violated: {}", super::brief::times(message));
+            eprintln!("{} is violated: {}", failure.property, super::brief::times(&failure.message));
             eprint!("{}", super::failures::evidence(&replayed.judged, story));
         }
     }

@@ -98,7 +98,6 @@ impl Search<'_> {
             self.spell_out_chance();
             self.pass(1, times::fixed_triggers);
             self.pass(1, explicit::targets);
-            self.pass(1, simpler::choices);
             self.pass(1, simpler::numbers);
             self.pass(1, times::rounded);
             self.pass(1, times::end_of_phase);

@@ -10,7 +10,6 @@ mod binary;
 mod bystanders;
 mod campaigns;
 mod check;
-mod handles;
 mod hunt;
 #[cfg(feature = "mutants")]
 mod hunts;

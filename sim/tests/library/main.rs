@@ -9,6 +9,8 @@ mod crashpoints;
 mod determinism;
 mod disk_conformance;
 mod driver;
+#[cfg(madsim)]
+mod joins;
 mod light_snapshots;
 mod link_faults;
 mod liveness;

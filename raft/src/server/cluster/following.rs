@@ -64,8 +64,7 @@ impl<E: Env> ClusterClient<E> {
                 troubles.join("; ")
             });
         };
-        let mut entrances =
-            Vec::from_iter(seen.iter().filter(|seen| seen.is_detour() && !mutant!(C08)).map(|seen| seen.name.clone()));
+        let mut entrances = Vec::from_iter(seen.iter().filter(|seen| seen.is_detour()).map(|seen| seen.name.clone()));
         entrances.dedup();
         let bond = Arc::new(Bond::through(entrances));
         status.origin.into_iter().for_each(|origin| _ = bond.origin.set(origin));

@@ -442,8 +442,7 @@ impl<E: Env> ClientState<E> {
             let now = self.env.now();
             if now >= until {
                 let standing = self.standing();
-                let is_unknown = errand.is_uncertain() && !mutant!(C02);
-                return Err(if is_unknown { Failure::Unknown(standing) } else { Failure::OutOfTime(standing) });
+                return Err(if errand.is_uncertain() { Failure::Unknown(standing) } else { Failure::OutOfTime(standing) });
             }
             let next = lock(&self.route).next(now);
             let at = match next {

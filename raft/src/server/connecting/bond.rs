@@ -40,11 +40,6 @@ impl Bond {
         Self { entrances: (!entrances.is_empty()).then(|| entrances.into()), ..Self::default() }
     }
 
-    /// Returns whether the last handshake of a member had its address. Only handles tell it.
-    pub fn has_told_address(&self, node: NodeId) -> bool {
-        lock(&self.met).get(&node).is_some_and(|(_, address)| address.is_some())
-    }
-
     /// Returns whether a node with the right ids is that member, and no copy of it.
     pub fn admits(&self, node: NodeId, boot: BootNumber, told: &Introduction) -> bool {
         let mut met = lock(&self.met);
@@ -75,7 +70,7 @@ pub(in crate::server) fn is_kin(
     cluster == theirs.cluster
         && match (origin, theirs.origin) {
             (Some(ours), Some(theirs)) => ours == theirs,
-            (None, None) => shares_member || mutant!(F06) || cluster.0.checked_ilog10() == Some(DRAWN_DIGITS - 1),
+            (None, None) => shares_member || cluster.0.checked_ilog10() == Some(DRAWN_DIGITS - 1),
             _ => shares_member,
         }
 }

@@ -13,11 +13,9 @@ use std::future::Future;
 use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::files::PeersPlace;
 use super::network::Role;
 use crate::process::{DiskError, DiskOp, DiskReply};
 use crate::store::log_store::{LogOp, LogReply};
@@ -137,12 +135,6 @@ pub trait Env: Clone + Send + Sync + 'static {
         None
     }
 
-    /// A simulator's file `peers`.
-    #[doc(hidden)]
-    fn peers_place(&self) -> Option<Arc<dyn PeersPlace>> {
-        None
-    }
-
     /// Details about this disk for operators, after a node has halted. Must not wait.
     fn about_disk(&self) -> AboutDisk {
         AboutDisk::default()
@@ -161,10 +153,6 @@ pub trait Env: Clone + Send + Sync + 'static {
     fn has_room_for_client(&self, _connection: &Self::Stream) -> bool {
         true
     }
-
-    /// Tells a simulator that the present task calls `apply` with this command.
-    #[doc(hidden)]
-    fn submits(&self, _command: &bytes::Bytes) {}
 
     /// 64 random bits.
     fn entropy(&self) -> u64;

@@ -45,8 +45,6 @@ pub use folder::{Folder, OpenError};
 pub(super) use leaving::{Leaving, wait_for};
 pub(super) use peers::PeersFile;
 #[doc(hidden)]
-pub use peers::PeersPlace;
-#[doc(hidden)]
 pub use place::{Held, Place, ReadOnly};
 pub use real::Files;
 #[doc(hidden)]

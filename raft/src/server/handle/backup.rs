@@ -22,7 +22,7 @@ use crate::server::native::Native;
 use crate::store::Identity;
 use crate::store::revival::{Execute, RevivalError, begin_with_snapshot};
 use crate::store::snapshot::{Records, SnapshotFault, SnapshotHeader, put_record};
-use crate::types::{BootNumber, ClusterId, LogId, LogIndex, NodeId, Peer};
+use crate::types::{ClusterId, LogId, LogIndex, NodeId, Peer};
 
 const MAGIC: &[u8; 8] = b"SQUALLBK";
 
@@ -142,31 +142,9 @@ pub fn restore(mut backup: impl Read, Folder { boot, mut files }: Folder) -> Res
     if files.execute(&DiskOp::List) != Ok(DiskReply::Files(Vec::new())) {
         return Err(RestoreFailure::Folder(format!("{}: found files, expected an empty folder", files.folder().display())));
     }
-    let env = Native::without_disk();
-    let restored = restore_into(&mut backup, ClusterId(draw(&env, 15)), draw_id(&env), boot, &mut |op| files.execute(op));
-    restored.map_err(|failure| match failure {
-        RestoreFailure::Folder(why) => RestoreFailure::Folder(
-            files.last_failure().map_or_else(|| format!("{}: {why}", files.folder().display()), ToString::to_string),
-        ),
-        other => other,
-    })
-}
-
-/// Like [`restore`], on any disk and with given ids.
-///
-/// # Errors
-/// See [`RestoreFailure`].
-#[doc(hidden)]
-pub fn restore_into(
-    backup: &mut dyn Read,
-    cluster: ClusterId,
-    node: NodeId,
-    boot: BootNumber,
-    new: &mut Execute<'_>,
-) -> Result<Restored, RestoreFailure> {
     let mut read = || {
         let mut bytes = Vec::new();
-        (&mut *backup).take(READ_BYTES).read_to_end(&mut bytes).map(|_| Bytes::from(bytes))
+        backup.by_ref().take(READ_BYTES).read_to_end(&mut bytes).map(|_| Bytes::from(bytes))
     };
     let first = read().map_err(RestoreFailure::Read)?;
     let mut records = Records::default();
@@ -175,6 +153,8 @@ pub fn restore_into(
     let (name, header) = (next_record()?, SnapshotHeader::decode(&next_record()?)?);
     let machine = Some(String::from_utf8_lossy(&name).into_owned()).filter(|name| !name.is_empty());
 
+    let env = Native::without_disk();
+    let (cluster, node) = (ClusterId(draw(&env, 15)), draw_id(&env));
     let identity = Identity { cluster, me: Peer { node, ..Peer::default() } };
     // A record has 8 bytes in front of its content.
     let (mut rest, mut unread) = (Some(first.slice(MAGIC.len() + 8 + name.len()..)), None);
@@ -182,6 +162,7 @@ pub fn restore_into(
         let bytes = rest.take().map_or_else(&mut read, Ok).map_err(|error| unread = Some(error));
         bytes.map(DiskReply::Bytes).or(Err(DiskError::Io))
     };
+    let new = &mut |op: &DiskOp| files.execute(op);
     let written = begin_with_snapshot(&header, identity, boot, &mut old, new)
         .map_err(Some)
         .and_then(|()| machine.iter().try_for_each(|machine| write_record(identity, machine, new)).or(Err(None)));
@@ -189,7 +170,9 @@ pub fn restore_into(
         (Ok(()), _) => Ok(Restored { cluster, node, index: header.last.index, machine }),
         (_, Some(error)) => Err(RestoreFailure::Read(error)),
         (Err(Some(RevivalError::Snapshot(fault))), None) => Err(fault.into()),
-        (Err(_), None) => Err(RestoreFailure::Folder("cannot be written".to_owned())),
+        (Err(_), None) => Err(RestoreFailure::Folder(
+            files.last_failure().map_or_else(|| format!("{}: cannot be written", files.folder().display()), ToString::to_string),
+        )),
     }
 }
 

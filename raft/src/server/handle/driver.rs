@@ -62,10 +62,9 @@ pub(super) type OwnTap<S> = Option<Box<dyn Tap<S>>>;
 
 /// Each instance of this function is one copy of the driver.
 #[inline(never)]
-pub(super) fn launcher<S: StateMachine + Send + 'static, E: Env>(machine: S, mut tap: OwnTap<S>) -> Launcher<E> {
+pub(super) fn launcher<S: StateMachine + Send + 'static, E: Env>(machine: S, tap: OwnTap<S>) -> Launcher<E> {
     Box::new(|Launch { env, raft, boot, peers, limits, listener, mut profile, hub }| {
         profile.has_slow_queries = !machine.is_quick();
-        tap.iter_mut().for_each(|tap| tap.launched(raft.cluster, raft.me.node, profile.origin));
         let feeder = Box::new(Feeder::new(hub, raft.me.node, tap));
         let config = ServerConfig { node: NodeConfig { raft, machine }, boot, listen: String::new(), peers, limits };
         Box::new(Server::boot(env, config, listener, profile, feeder))

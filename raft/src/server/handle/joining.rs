@@ -171,7 +171,7 @@ impl<E: Env> Untyped<E> {
         let (leader, absent) = self.find_absent(join, seen).await?;
         let gets_vote = join.role == Role::Voter && !members.is_voter(me);
         let is_missed = |member: &Absent| member.kind != Kind::Learner && member.silent_for >= join.silence;
-        let has_full_list = gets_vote && absent.iter().any(is_missed) && self.is_full(join.list, &leader, &absent).await;
+        let has_full_list = gets_vote && absent.iter().any(is_missed) && self.is_full(join.list, &leader).await;
         let leaving = Joiner { gets_vote, has_full_list, silence: join.silence }.succeeds(&absent).map_err(Wait::Silent)?;
         if !gets_vote && leaving.is_empty() && members.address(me) == Some(&self.inner.address) {
             return Ok(());
@@ -217,15 +217,10 @@ impl<E: Env> Untyped<E> {
     }
 
     /// See [`Joiner::has_full_list`]. A name with several addresses counts once, because it may omit a member that restarts.
-    async fn is_full(&self, list: &[String], leader: &Status, absent: &[Absent]) -> bool {
+    async fn is_full(&self, list: &[String], leader: &Status) -> bool {
         let mut found = BTreeSet::new();
         for address in list {
             let Ok(status) = member_at(&self.inner.env, address, Some(leader.cluster)).await else { return false };
-            // A voter that has just returned would fill the list, and lose its place for that reason.
-            let was_missed = |member: &Absent| member.id == status.id && member.at_its_address == Occupant::Neither;
-            if status.halted.is_none() && absent.iter().any(was_missed) {
-                return false;
-            }
             found.insert(status.id);
         }
         found.len() >= voters_among(&leader.members)

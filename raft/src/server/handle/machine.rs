@@ -115,11 +115,6 @@ pub trait Replicated: Sized + 'static {
         None
     }
 
-    /// Undoes [`Self::encode`], so that a simulator can show and check any command. The default cannot.
-    fn command(_bytes: &[u8]) -> Option<Self::Command> {
-        None
-    }
-
     /// As [`Machine::tend`].
     fn tend<E: Env>(raft: Raft<Self, E>) -> impl Future<Output = ()> + Send {
         drop(raft);

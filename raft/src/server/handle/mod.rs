@@ -38,12 +38,10 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
+#[doc(hidden)]
+pub use self::backup::revive_record;
 pub use self::backup::{Backup, RestoreFailure, Restored, restore};
-#[doc(hidden)]
-pub use self::backup::{restore_into, revive_record};
 pub use self::builder::{BuildError, Builder};
-#[doc(hidden)]
-pub use self::encoding::sorting::{is_hashed, sort_hashed};
 pub use self::events::{Event, Leadership, Leaderships, Observer, Overflow};
 pub use self::machine::{Machine, Raw, Replicated};
 pub use self::reading::Consistency;
@@ -105,13 +103,6 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     #[must_use]
     pub fn within(&self, limit: Duration) -> Self {
         self.untyped.within(limit).typed()
-    }
-
-    /// The same member with other types, so that a simulator needs only one type of handle. The caller vouches for them.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn retyped<N: Replicated>(self) -> Raft<N, E> {
-        self.untyped.typed()
     }
 
     /// Has a command carried out exactly once, whichever member leads.
@@ -263,8 +254,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         self.client()?.campaign(self.id()).await
     }
 
-    /// Lets this member take a snapshot: [`ClusterClient::snapshot`]. It has the commands that this member has applied. A follower
-    /// may apply a command after its answer, so call [`Self::wait_applied`] first if the snapshot must have that command.
+    /// Lets this member take a snapshot: [`ClusterClient::snapshot`].
     pub async fn snapshot(&self) -> Result<Snapshot, Failure> {
         self.client()?.snapshot(self.id()).await
     }
@@ -278,7 +268,6 @@ impl<E: Env> ClusterClient<E> {
     /// As [`Raft::apply`]. A cluster of another state machine, or of an older version, refuses the command.
     pub async fn apply<M: Replicated>(&self, command: M::Command) -> Result<Done<M::Answer>, Failure> {
         let command = M::encode(command)?;
-        self.env().submits(&command);
         let (index, answer) = self.command_at(command.clone()).await.map_err(|failure| match failure {
             Failure::Refused(Refused::Unreadable) => M::why_unreadable(&command).map_or(failure, Failure::Invalid),
             other => other,

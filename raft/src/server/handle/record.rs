@@ -181,10 +181,9 @@ pub(super) async fn open<E: Env>(env: &E) -> Result<Content, BuildError> {
     if len_of(JOINED).is_none() {
         execute(env, DiskOp::Create { file: JOINED.into() }).await?;
     }
-    if let Some(record) = content.record.as_ref().filter(|_| !content.was_used) {
-        // The start that wrote the record may have failed to sync its names, and then no later sync makes them durable.
-        execute(env, DiskOp::Remove { file: JOINED.into() }).await?;
-        record.write(env).await?;
+    if !content.was_used {
+        // The start that wrote the record may have ended before its name was durable.
+        execute(env, DiskOp::SyncDir).await?;
     }
     Ok(content)
 }

@@ -59,7 +59,7 @@ impl<M: Replicated> Builder<M> {
     /// # Errors
     /// See [`BuildError`].
     pub async fn start(self) -> Result<Raft<M>, BuildError> {
-        let Self { machine, tap, launcher, parts, mut settings, .. } = self;
+        let Self { machine, tap, launcher, parts, mut settings } = self;
         let (env, boot, file) = parts.open(&mut settings).await?;
         start(env, boot, settings, file, Hooks::of::<M>(&machine), launcher(machine, tap)).await.map(Untyped::typed)
     }
@@ -84,12 +84,10 @@ impl<M: Replicated> Builder<M> {
         boot: BootNumber,
         tap: Box<dyn Tap<AnyMachine>>,
     ) -> Result<Raft<M, E>, BuildError> {
-        let Self { machine, settings, wrappers, .. } = self;
+        let Self { machine, settings, .. } = self;
         settings.check()?;
         let hooks = Hooks::of::<M>(&machine);
-        let machine = wrappers.into_iter().fold(AnyMachine::new(machine), |machine, wrap| wrap(machine));
-        let file = env.peers_place().map(PeersFile::at).transpose().map_err(BuildError::Folder)?;
-        start(env, boot, settings, file, hooks, launcher(machine, Some(tap))).await.map(Untyped::typed)
+        start(env, boot, settings, None, hooks, launcher(AnyMachine::new(machine), Some(tap))).await.map(Untyped::typed)
     }
 }
 
@@ -162,7 +160,7 @@ fn check_finished(folder: &Path) -> Result<(), BuildError> {
 impl Settings {
     /// Returns whether the node may found a cluster.
     pub(super) fn founds(&self) -> bool {
-        (self.may_found || mutant!(F10)) && self.role == Role::Voter
+        self.may_found && self.role == Role::Voter
     }
 
     /// Finds the mistakes that need no folder and no network.
@@ -275,7 +273,7 @@ async fn prepare<E: Env>(
     let known = known.map(|record| Known {
         has_peers: !record.peers.is_empty() || file.is_some_and(|file| file.addresses().len() > 1),
         is_new_cluster: record.is_founder() && !content.has_joined,
-        has_met_copy: content.has_met_copy && !mutant!(F15),
+        has_met_copy: content.has_met_copy,
         record,
     });
     let (_, limits) = settings.for_engine(&Record::of_founder(ClusterId(1), node, String::new()), false);
@@ -299,7 +297,7 @@ async fn prepare<E: Env>(
         let mut outcome = search.run(known.as_ref()).await?;
         let record = &mut outcome.record;
         // Each copy of a restored folder draws another origin here.
-        let draws = record.is_founder() && record.origin.is_none() && !content.was_used && !mutant!(F06);
+        let draws = record.is_founder() && record.origin.is_none() && !content.was_used;
         if draws {
             record.origin = Some(draw(env, DRAWN_DIGITS));
         }

@@ -17,6 +17,7 @@ use crate::server::connecting::bond::are_kin;
 use crate::server::connecting::probe::{self, Question};
 use crate::server::env::Env;
 use crate::server::files::PeersFile;
+use crate::server::native::work_thread::WorkThread;
 use crate::status::{Breaker, Status};
 use crate::types::NodeId;
 
@@ -89,13 +90,11 @@ impl Upkeep {
                 continue;
             }
             inner.ask_about_removal(theirs, address).await;
-            // A member may have connected during the questions. It has told its address then, and this answer may be older.
-            let own = &inner.status();
             for (member, address) in working_addresses(theirs, address).filter(|(id, _)| *id != own.id && !reaches(own, *id)) {
                 inner.hear_address(member, address);
             }
             // The log of a node that is no member does not lead its client to the leader.
-            if !inner.has_joined() && !mutant!(J02) || own.is_removed {
+            if !inner.has_joined() || own.is_removed {
                 working_addresses(theirs, address).for_each(|(member, address)| inner.client.know(member, address));
             }
         }
@@ -114,11 +113,12 @@ impl Upkeep {
     }
 }
 
-/// Keeps the file `peers` up to date, and takes over an operator's edits.
+/// Keeps the file `peers` up to date, and takes over an operator's edits. It has its own thread, because the disk may stall.
 async fn keep_file<E: Env>(inner: &Inner<E>, file: Option<PeersFile>) {
-    let Some(mut file) = file else { return };
+    let (Some(mut file), thread) = (file, WorkThread::default()) else { return };
     while inner.hub.until(|view| view.is_running.then_some(())).await.is_ok() {
-        let Ok((edited, back)) = file.begin_exchange(inner.status()).await else { return };
+        let status = inner.status();
+        let Some((edited, back)) = thread.run(move || (file.exchange(&status), file)).await else { return };
         match edited {
             Ok(edited) => edited.iter().for_each(|(node, address)| inner.hear_address(*node, address)),
             Err(why) => tracing::warn!(target: "squall", node = inner.id.0, "{why}"),

@@ -118,7 +118,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let (Body::Forward { command }, Some(gate)) = (body, &self.profile.gate) else { return true };
         match Command::decode(command) {
             Some(Command::Session { session, command, .. }) => {
-                session == NO_SESSION || gate.for_command(command) == Passage::Open || mutant!(U06)
+                session == NO_SESSION || gate.for_command(command) == Passage::Open
             }
             _ => true,
         }

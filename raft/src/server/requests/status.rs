@@ -113,7 +113,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Shows a snapshot that was dropped as a problem, until there is a newer one.
     #[cold]
     pub(in crate::server) fn note_snapshot(&self, observation: &Observation) {
-        let is_dropped = self.has_snapshots && !mutant!(P02) && matches!(observation, Observation::SnapshotDropped { .. });
+        let is_dropped = self.has_snapshots && matches!(observation, Observation::SnapshotDropped { .. });
         let problem = is_dropped.then(|| {
             let refusal = self.profile.gate.as_ref().and_then(|gate| gate.snapshot_refusal());
             let of_disk = || self.env.disk_beside().unwrap_or_else(|| self.env.clone()).about_disk().failure;

@@ -42,7 +42,6 @@ impl Disk {
 
     /// Deletes every file.
     pub(super) fn wipe(&mut self) {
-        self.annex = super::annex::Annex::default();
         let promised = self.folder.promised().clone();
         self.folder.scarred |= promised.iter().next().is_some();
         self.folder.parted = Some(promised);

@@ -14,7 +14,6 @@
 //! Not here: the timing of operations (`device`), their faults (`fault`), and the sharing of pages between clones
 //! (`content`). Read next: `file`.
 
-pub(crate) mod annex;
 mod content;
 mod damage;
 #[doc(hidden)]
@@ -90,7 +89,6 @@ pub struct Disk {
     capacity_bytes: Option<u64>,
     /// The first byte that the last sync changed in its file.
     synced_from: u64,
-    pub(crate) annex: annex::Annex,
 }
 
 impl Disk {

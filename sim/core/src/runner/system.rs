@@ -70,11 +70,6 @@ pub trait AnySystem: Sync {
         Support::default()
     }
 
-    /// Returns whether a plan with the fault `Deploy` runs handles. Otherwise the faults of a deployment are left out.
-    fn has_handles(&self) -> bool {
-        false
-    }
-
     /// The properties that are judged in an arena, and those that cannot be judged there.
     fn properties(&self, arena: ArenaKind) -> (Vec<Property>, Vec<Property>) {
         Property::judged_by(arena.provides())

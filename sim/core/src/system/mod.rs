@@ -123,18 +123,6 @@ pub trait System: Clone + Send + 'static {
     /// Its own part of a run.
     type Hooks: Hooks<Self>;
 
-    /// True if one more node follows those of the plan. It hosts clients, and no fault targets it.
-    const HAS_OUTSIDE: bool = false;
-
-    /// False if a process cannot be cloned. A branch of a run then repeats its past.
-    const CLONES: bool = true;
-
-    /// A copy for one run. It shares no state with other runs.
-    #[must_use]
-    fn for_run(&self, plan: &Plan) -> Self {
-        self.clone()
-    }
-
     /// Prepares a run.
     ///
     /// # Errors

@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 
 use super::{Client, Ends, Fault, Op, Pace, Plan, Value, When};
 use crate::scenario::check::{self, Cluster, MILLION, OFFSET_MAX, SAFETY_MAX};
-use crate::scenario::fault::deployment::{self, Timed};
 use crate::scenario::path::Problems;
 use crate::scenario::validate::{CLIENT_OPERATIONS_MAX, GROUP_CLIENTS_MAX, GROUPS_MAX, WINDOW_MAX, WRITTEN_BYTES_MAX};
 use crate::scenario::{Event, Invalid, Nanos, Path, Range, Whose};
@@ -28,12 +27,6 @@ impl Plan {
             problems.require(names.insert(&fault.id), &id, found, "a name of its own for each fault");
             self.fault(&mut problems, n, fault);
         }
-        let timed = self.faults.iter().map(|fault| Timed {
-            what: &fault.what,
-            is_first: fault.when == When::At(Nanos(0)),
-            is_permanent: fault.ends == Ends::Never,
-        });
-        deployment::check(&mut problems, &Vec::from_iter(timed));
         check_clients(&mut problems, &Path::new().field("clients"), &self.clients, self.engine.limits.command_bytes_max);
         problems.first()
     }

@@ -5,7 +5,6 @@
 use std::collections::BTreeSet;
 
 use super::check::{self, Cluster, MILLION, NODES_MAX, OFFSET_MAX, SAFETY_MAX};
-use super::fault::deployment::{self, Timed};
 use super::fault::{Target, When};
 use super::nanos::Nanos;
 use super::path::{Path, Problems};
@@ -50,12 +49,6 @@ pub(crate) fn problems(scenario: &Scenario) -> Problems {
             FaultRules { scenario, path: root.field("faults").item(n), fault }.check(p);
         }
     }
-    let timed = scenario.faults.iter().map(|fault| Timed {
-        what: &fault.what,
-        is_first: fault.when == When::At(Nanos(0)) && fault.every.is_none() && fault.chance_ppm.is_none(),
-        is_permanent: fault.permanent,
-    });
-    deployment::check(p, &Vec::from_iter(timed));
     names(p, scenario);
     expect(p, &root.field("expect"), &scenario.expect);
     marks(p, scenario);

@@ -326,10 +326,6 @@ impl Replicated for CommitLog {
         Ok(stamped(&command))
     }
 
-    fn command(bytes: &[u8]) -> Option<Command> {
-        unstamped(bytes, "a command").ok()
-    }
-
     fn can_read(command: &[u8]) -> bool {
         unstamped::<Command>(command, "a command").is_ok()
     }

@@ -13,7 +13,6 @@
 
 use half::f16;
 
-use super::sorting;
 use super::walk::{Order, Sink, Style};
 
 // The major types, in the upper three bits of an item's first byte.
@@ -105,16 +104,9 @@ impl Writer {
     }
 }
 
-/// A container whose entries are being written.
-pub(super) struct Open {
-    /// True if it ends with [`BREAK`].
-    indefinite: bool,
-    /// The offsets around its entries, if they are to be sorted.
-    bounds: Option<Vec<usize>>,
-}
-
 impl Sink for Writer {
-    type Open = Open;
+    /// True if the container ends with [`BREAK`].
+    type Open = bool;
 
     #[inline]
     fn restart(&mut self, style: Style) {
@@ -159,26 +151,19 @@ impl Sink for Writer {
     }
 
     #[inline]
-    fn open(&mut self, major: u8, len: Option<usize>, order: Order) -> Open {
+    fn open(&mut self, major: u8, len: Option<usize>, _: Order) -> bool {
         match len {
             Some(len) => self.head(major, len as u64),
             None => self.put(&[major | INDEFINITE]),
         }
-        Open { indefinite: len.is_none(), bounds: matches!(order, Order::Sorted).then(|| vec![self.bytes.len()]) }
+        len.is_none()
     }
 
     #[inline]
-    fn end_entry(&mut self, open: &mut Open) {
-        if let Some(bounds) = &mut open.bounds {
-            bounds.push(self.bytes.len());
-        }
-    }
+    fn end_entry(&mut self, _: &mut bool) {}
 
     #[inline]
-    fn close(&mut self, Open { indefinite, bounds }: Open) {
-        if let Some(bounds) = bounds {
-            sorting::sort(&mut self.bytes, &bounds);
-        }
+    fn close(&mut self, indefinite: bool) {
         if indefinite {
             self.put(&[BREAK]);
         }

@@ -60,10 +60,6 @@ impl<M: Machine> Replicated for M {
         read_command::<M>(command).err()
     }
 
-    fn command(bytes: &[u8]) -> Option<M::Command> {
-        read_command::<M>(bytes).ok().map(|(command, _)| command)
-    }
-
     fn surveyed(inner: &Typed<M>) -> Option<&dyn Surveyed> {
         Some(inner)
     }
@@ -225,7 +221,7 @@ impl<M: Machine> StateMachine for Typed<M> {
             self.sample(due, LogIndex(at.index.0 - 1));
         }
         self.unchanged_since.set(Some(at.index));
-        let at = at.with_version(if mutant!(U03) { M::VERSION } else { level.version });
+        let at = at.with_version(level.version);
         let answer = self.state.get_mut().map(|state| answer::<M>(&state.apply(command, &at))).unwrap_or_default();
         let [a, b, c, d, ..] = self.digest.to_le_bytes();
         self.digest = self.digest << 32 | u64::from(crc32c_append(u32::from_le_bytes([a, b, c, d]), &answer));
@@ -336,7 +332,7 @@ impl<M: Machine> Surveyed for Typed<M> {
                 // Members may cut equal states into different pieces.
                 return Box::new(|| on_large_stack(|| fingerprint(&merged(pieces)?)));
             }
-            let whole = if mutant!(P03) { Ok(self.digest) } else { fingerprint(state) };
+            let whole = fingerprint(state);
             Box::new(|| whole)
         });
     }

@@ -5,7 +5,7 @@ use squall_raft::types::{LocalTime, NodeId};
 
 use super::Context;
 use crate::disk::{Disk, DiskFault, DiskWeather, SlipKind};
-use crate::run::{AlarmToken, Both, OPERATOR, settings};
+use crate::run::{Both, OPERATOR, settings};
 use crate::system::{Hooks, Judging, Notice, Proposal, RequestOf, System};
 use crate::world::Status;
 
@@ -60,12 +60,6 @@ impl<S: System> Context<'_, S> {
         }
         self.arena.start(node, both);
         self.arena.break_before_disk_op(node, self.faults.next_disk_op(0));
-    }
-
-    /// Lets the supervisor start a node after its next delay.
-    pub(crate) fn restart_later(&mut self, node: NodeId) {
-        let at_ns = self.now_ns().saturating_add(self.supervisor.delay_ns(node.0));
-        self.arena.wake_at(at_ns, AlarmToken::Supervisor(node.0).pack(), &mut Both::of(self.judge, self.observer));
     }
 
     /// Kills a process. The page cache survives.

@@ -39,7 +39,6 @@ impl Faults {
             | Hit::Flapping { .. }
             | Hit::Storage(_)
             | Hit::Cloned(_)
-            | Hit::Displaced(_)
             | Hit::Nothing => {}
         }
     }

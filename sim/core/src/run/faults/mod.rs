@@ -83,8 +83,6 @@ enum Hit {
     Down(Vec<u64>),
     /// Clones run in the place of these machines.
     Cloned(Vec<u64>),
-    /// These machines run with other folders.
-    Displaced(Vec<u64>),
     Paused(Vec<u64>),
     /// Paused, with a clock that stands still.
     Suspended(Vec<u64>),
@@ -513,19 +511,6 @@ impl Faults {
                 let nodes = asked.into_iter().flat_map(|to| operators::order(i, order, Some(to), cluster, stream, outputs));
                 (Hit::Nothing, nodes.collect())
             }
-            What::Deploy { .. } => (Hit::Nothing, Vec::new()),
-            What::Scale { .. } => operators::life(i, what, hit(&Target::All), outputs),
-            What::Replace { who, .. }
-            | What::Restart(who)
-            | What::Move { who, .. }
-            | What::Upgrade(who)
-            | What::Rollback(who)
-            | What::Restore(who)
-            | What::Revive(who)
-            | What::Defect { who, .. }
-            | What::Unmount(who)
-            | What::Stranger(who) => operators::life(i, what, hit(who), outputs),
-            What::CutClients(who) => operators::cut_outside(hit(who), cluster, outputs),
             _ => unreachable!("clippy demands an arm for each variant"),
         }
     }
@@ -537,7 +522,6 @@ impl Faults {
         self.holds.end(i, &hit);
         match &hit {
             Hit::Down(nodes) => self.let_start(nodes, outputs),
-            Hit::Displaced(nodes) => outputs.actions.push(Action::Life { fault: i, nodes: nodes.clone(), begins: false }),
             Hit::Cloned(nodes) => self.swap(i, nodes, &Slip::Original, outputs),
             Hit::Paused(nodes) | Hit::Slowed { nodes, stopped: true, .. } => self.resume(i, nodes, outputs),
             Hit::Suspended(nodes) => {

@@ -15,10 +15,6 @@ use crate::system::{Caught, Cause, HISTORY, Hooks, Judging, System, WrongAnswer}
 /// Up to this many operations in flight on one key, a search may explore as many configurations as the options say.
 const IN_FLIGHT: u64 = 64;
 
-/// The key of [`Outcome::inexpressible`] for a run in which a user's state machine had bare nodes.
-#[doc(hidden)]
-pub const HANDLES: &str = "handles";
-
 /// The result of a run.
 #[derive(Clone, Debug)]
 pub struct Outcome {
@@ -138,11 +134,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 }
 
 /// Searches a history for an order that a model allows.
-pub(crate) fn search<M: Model>(
-    model: &M,
-    operations: Vec<Operation<M::Input, M::Output>>,
-    search_max: u64,
-) -> Option<WrongAnswer> {
+fn search<M: Model>(model: &M, operations: Vec<Operation<M::Input, M::Output>>, search_max: u64) -> Option<WrongAnswer> {
     let history = match History::new(operations) {
         Ok(history) => history,
         Err(error) => return Some((Violation::new(Property::GaveUp, format!("the history is no history: {error}")), None)),

@@ -97,8 +97,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             Action::Kill(node) => {
                 arena.kill(NodeId(node), both);
             }
-            // The system has done it.
-            Action::Order { .. } | Action::Life { .. } | Action::Slip { .. } | Action::Renew(_) | Action::Rot { .. } => {}
+            Action::Order { .. } | Action::Slip { .. } | Action::Renew(_) | Action::Rot { .. } => {} // The system has done it.
             #[expect(deprecated, reason = "they stay for those who name them")]
             Action::Campaign(_) | Action::HandOver(_) | Action::Members { .. } | Action::Change { .. } | Action::Snapshot(_) => {
                 unreachable!("found {action:?}, expected `Action::Order`")

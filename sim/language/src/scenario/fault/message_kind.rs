@@ -9,16 +9,15 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use squall_raft::message::Body;
 
 use crate::scenario::error::suggest;
-use crate::scenario::vocabulary::Vocabulary;
 
 /// A kind of message between nodes, such as `"vote"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MessageKind(&'static str);
 
 impl MessageKind {
-    /// Every kind, in the order of the engine's table. The test target of a protocol that lists its own kinds has those instead.
+    /// Every kind, in the order of the engine's table.
     pub fn all() -> impl ExactSizeIterator<Item = Self> {
-        Vocabulary::with_kinds().map_or(Body::KINDS, |own| own.kinds).iter().map(|name| Self(name))
+        Body::KINDS.iter().map(|name| Self(name))
     }
 
     /// The kind of this name.
@@ -72,7 +71,7 @@ impl Visitor<'_> for MessageKindVisitor {
     }
 }
 
-/// Checks that faults of single messages name known kinds. A protocol that lists none may have any.
+/// Checks that faults of single messages name kinds of our engine. A protocol may have any kinds.
 #[doc(hidden)]
 pub fn check_kinds<'a>(faults: impl Iterator<Item = &'a super::What>) -> Result<(), crate::scenario::Invalid> {
     for (n, what) in faults.enumerate() {
@@ -87,7 +86,5 @@ pub fn check_kinds<'a>(faults: impl Iterator<Item = &'a super::What>) -> Result<
 }
 
 fn expected(found: &str) -> String {
-    let is_unlisted = Vocabulary::installed().is_some_and(|own| own.kinds.is_empty());
-    let own = if is_unlisted { ", or one that the protocol lists in `KINDS`" } else { "" };
-    format!("a kind of message: {}{own}{}", names(), suggest(found, MessageKind::all().map(MessageKind::name)))
+    format!("a kind of message: {}{}", names(), suggest(found, MessageKind::all().map(MessageKind::name)))
 }

@@ -2,10 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{MessageKind, Target};
+use super::Target;
 use crate::scenario::nanos::Nanos;
 use crate::scenario::range::{Range, given};
-use crate::scenario::vocabulary::{self, OwnMark};
 
 /// Defines the events. The number of a row says how common the event is: [`Event::Anything`] waits up to so many times longer.
 macro_rules! events {
@@ -17,24 +16,17 @@ macro_rules! events {
             $($(#[$doc])* $name,)+
             /// Any other event, drawn for each occurrence of the fault. A plan has the drawn event.
             Anything,
-            /// The node of a user's protocol sent a message of this kind.
-            Sent(#[serde(deserialize_with = "vocabulary::kind")] MessageKind),
-            /// The node of a user's protocol handled a message of this kind.
-            Received(#[serde(deserialize_with = "vocabulary::kind")] MessageKind),
-            /// The node of a user's protocol reached this mark.
-            Mark(OwnMark),
         }
 
         impl Event {
-            /// Every event that can happen in the engine.
+            /// Every event that can happen.
             pub const ALL: [Self; [$($common),+].len()] = [$(Self::$name,)+];
 
             /// A rough number of its occurrences for each one of a rare event.
             pub(crate) const fn commonness(self) -> u64 {
                 match self {
                     $(Self::$name => $common,)+
-                    Self::Anything | Self::Mark(_) => 1,
-                    Self::Sent(_) | Self::Received(_) => 6,
+                    Self::Anything => 1,
                 }
             }
         }

@@ -19,7 +19,8 @@ mod control;
 mod defences;
 mod dials;
 mod emit;
-mod env;
+#[doc(hidden)]
+pub mod env;
 mod gateway;
 #[cfg(test)]
 mod halt;
@@ -27,7 +28,8 @@ mod journal;
 mod limits;
 mod names;
 mod orders;
-mod shared;
+#[doc(hidden)]
+pub mod shared;
 mod stream;
 mod tap;
 mod transport;
@@ -93,7 +95,8 @@ enum Field {
 }
 
 /// The time that madsim needs to drop killed tasks: it drops each one only when its turn comes.
-const BURIAL: Duration = Duration::from_millis(2);
+#[doc(hidden)]
+pub const BURIAL: Duration = Duration::from_millis(2);
 
 /// The tenths of a second in which a node must answer when a run is over.
 const PATIENCE: u32 = 50;
