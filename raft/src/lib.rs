@@ -12,6 +12,7 @@
 //! modules out. Their sources are best read in the order of their declaration.
 
 #![cfg_attr(docsrs, feature(doc_cfg))]
+#![cfg_attr(all(feature = "mutants", feature = "driver"), expect(clippy::disallowed_macros, reason = "the mutant of a handle"))]
 
 pub mod types;
 
@@ -78,7 +79,7 @@ compile_error!(
 #[doc(hidden)]
 pub mod mutants;
 
-pub use applier::{Applying, StateMachine};
+pub use applier::{Applying, Epoch, StateMachine};
 pub use config::Config;
 pub use membership::Configuration;
 pub use node::{Node, NodeConfig};
@@ -91,7 +92,7 @@ pub use server::{
     handle::{BuildError, Builder, Consistency, Done, Event, Leadership, Machine, Overflow, Raft, Raw},
 };
 pub use status::Status;
-pub use types::{ClusterId, LogIndex, NodeId};
+pub use types::{ClusterId, LogIndex, NodeId, Term};
 
 /// The manual's programs must compile.
 #[cfg(all(doctest, feature = "driver", unix))]

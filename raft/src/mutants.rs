@@ -118,6 +118,51 @@ mutants! {
     I05 = "a folder takes its first members from the settings at each start",
     H01 = "a leader refuses commands for the whole time limit of a handover, however far behind its successor is",
     W02 = "a witness purges entries that only one replica has",
+    I06 = "members compare starts by their number alone",
+    C01 = "a backup takes the snapshot that a member has, and lacks answered commands",
+    C02 = "a command whose answer is missing at its time limit is said to have had no effect",
+    C03 = "a member that takes itself for the leader answers a `Lease` read without a lease",
+    C04 = "a client takes a follower that forwards its barrier for the leader",
+    C05 = "all barriers have one number, so a follower that forwards takes an earlier one for this one",
+    C06 = "a query that panics gets no answer",
+    C07 = "`ended` returns when the shutdown begins",
+    C08 = "a client does not use a balancer to reach the members",
+    F01 = "nodes behind a shared name or a balancer found a cluster before all have answered",
+    F02 = "only the first address of a name is asked",
+    F03 = "founders do not compare their lists",
+    F04 = "an empty node joins any cluster whose member calls it",
+    F05 = "copies of a restored folder go on when they meet",
+    F06 = "two clusters with one id pass for one, whatever their origins",
+    F07 = "members with the data refuse to start beside a peer that has begun empty",
+    F08 = "a start fails at once if the name of its node resolves late",
+    F09 = "restores on several machines begin several clusters",
+    F10 = "a node founds a cluster although its settings forbid that",
+    F11 = "a founder that restarts no longer waits for the others",
+    F12 = "a restored folder is not moved into a service's own stores",
+    F13 = "an empty node takes the id of a cluster without a quorum",
+    F14 = "two spellings of a node in the list count as two nodes",
+    F15 = "a folder forgets that it has met a copy of itself",
+    J01 = "a node at a new address takes the place of no silent voter",
+    J02 = "a join keeps the addresses that it found first",
+    J03 = "a member learns of its removal only from its log",
+    J04 = "a member misses a removal that it gets together with a later change",
+    J05 = "joins and backups give up at their time limit, although they make progress",
+    U01 = "a snapshot that cannot be decoded replaces the log",
+    U02 = "`Some(None)` and `Some(())` arrive as `None`",
+    U03 = "an upgraded member applies old commands with their new effect",
+    U04 = "an upgraded leader takes commands that older members cannot read",
+    U05 = "an upgraded member writes snapshots that older members cannot read",
+    U07 = "pieces that lose a field become a snapshot",
+    U08 = "a backup takes the state of a leader that differs from the majority",
+    P01 = "a panic ends `tend` for good, and the status is well",
+    P02 = "the status does not name snapshots that fail",
+    P03 = "members compare their answers in the place of their states",
+    P04 = "the alarm of differing states outlasts its cause",
+    P05 = "the status does not name a member that lags",
+    P06 = "the status does not name another cluster at an address of the list",
+    P07 = "the status does not name a certificate that expires",
+    P08 = "the status does not name an unfinished upgrade",
+    P09 = "a halt does not name the command that has panicked",
 }
 
 impl Mutant {
@@ -125,6 +170,12 @@ impl Mutant {
     #[must_use]
     pub const fn is_in_driver(self) -> bool {
         matches!(self, Self::T01 | Self::T02 | Self::T03 | Self::T04 | Self::T05)
+    }
+
+    /// True if only scenarios that start handles can find the bug.
+    #[must_use]
+    pub const fn is_in_handle(self) -> bool {
+        matches!(self.id().as_bytes(), [b'C' | b'F' | b'J' | b'P' | b'U', ..]) || matches!(self, Self::I06)
     }
 
     /// Finds a mutant by its id, ignoring case.

@@ -89,12 +89,26 @@ pub enum ProblemKind {
     Tend,
     /// A certificate expires soon, or its renewed files cannot be used.
     Certificate,
+    /// The disk of the state machine is full.
+    Space,
+    /// The files of the state machine are damaged.
+    Damage,
 }
 
 impl ProblemKind {
     /// All kinds. The order gives their numbers on the wire.
-    pub const ALL: &[Self] =
-        &[Self::Other, Self::Split, Self::Snapshot, Self::Upgrade, Self::Diverged, Self::Lagging, Self::Tend, Self::Certificate];
+    pub const ALL: &[Self] = &[
+        Self::Other,
+        Self::Split,
+        Self::Snapshot,
+        Self::Upgrade,
+        Self::Diverged,
+        Self::Lagging,
+        Self::Tend,
+        Self::Certificate,
+        Self::Space,
+        Self::Damage,
+    ];
 
     /// The name in JSON and in metrics.
     #[must_use]
@@ -108,6 +122,8 @@ impl ProblemKind {
             Self::Lagging => "lagging",
             Self::Tend => "tend",
             Self::Certificate => "certificate",
+            Self::Space => "space",
+            Self::Damage => "damage",
         }
     }
 }

@@ -5,7 +5,7 @@ use std::any::Any;
 use bytes::Bytes;
 
 use super::snapshot::{Part, RestoreError};
-use super::{Applying, StateMachine};
+use super::{Applying, Epoch, StateMachine};
 
 /// A [`StateMachine`] that passes each call on to another one.
 pub struct AnyMachine(Box<dyn Erased>);
@@ -17,10 +17,10 @@ impl AnyMachine {
         Self(Box::new(machine))
     }
 
-    /// The state machine inside, if it has this type.
+    /// The state machine inside, or one that it wraps, if it has this type.
     #[must_use]
     pub fn downcast_ref<S: Any>(&self) -> Option<&S> {
-        (&*self.0 as &dyn Any).downcast_ref()
+        (&*self.0 as &dyn Any).downcast_ref().or_else(|| self.0.wrapped()?.downcast_ref())
     }
 }
 
@@ -76,6 +76,9 @@ erase! {
         fn persisted() -> Option<Bytes>;
         fn has_light_snapshots() -> bool;
         fn wants_snapshot() -> bool;
+        fn streams_snapshots() -> bool;
+        fn after_restore(epoch: &Epoch) -> Option<Bytes>;
+        fn wrapped() -> Option<&AnyMachine>;
     }
     making {
         fn view();

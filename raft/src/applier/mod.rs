@@ -17,6 +17,8 @@ mod mutants;
 pub mod session;
 pub mod snapshot;
 
+use std::time::Duration;
+
 use bytes::Bytes;
 
 use self::command::Command;
@@ -27,7 +29,7 @@ use crate::digest::Digest;
 use crate::entry::Payload;
 use crate::hash_encoding::Sink;
 use crate::limit::{Bound, Limit};
-use crate::types::{Incarnation, LogId, LogIndex, SessionId, Term};
+use crate::types::{ClusterId, Incarnation, LogId, LogIndex, SessionId, Term};
 
 /// A deterministic state machine whose commands, queries and answers are bytes.
 ///
@@ -120,11 +122,32 @@ pub trait StateMachine: Clone {
         false
     }
 
+    /// Returns whether followers and backups may read a [view](Self::view) itself, so that a light snapshot never needs a file. The
+    /// node then keeps a view for long, and [saves](Self::save) each part several times. It must get the same bytes each time. A
+    /// [`Self::persist`] that has no effect only delays the purge of the log, and the log waits if it has no room for
+    /// a segment. The default is false.
+    fn streams_snapshots(&self) -> bool {
+        false
+    }
+
+    /// The command by which this state machine learns of a restore. A handle applies it as `Machine::after_restore` says. The
+    /// default is none.
+    fn after_restore(&self, epoch: &Epoch) -> Option<Bytes> {
+        let _ = epoch;
+        None
+    }
+
     /// Returns whether a snapshot should be taken ahead of the schedule, for example because [`Self::persist`] would free much
     /// space. The node asks after each entry. The default is false.
     #[inline]
     fn wants_snapshot(&self) -> bool {
         false
+    }
+
+    /// The state machine that this one only watches for a simulator. Reads of a handle look at that one.
+    #[doc(hidden)]
+    fn wrapped(&self) -> Option<&erased::AnyMachine> {
+        None
     }
 }
 
@@ -158,6 +181,24 @@ impl Applying {
     #[must_use]
     pub const fn with_version(self, version: u32) -> Self {
         Self { version, ..self }
+    }
+}
+
+/// The beginning of a cluster that was restored from a backup, or revived from one member's folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Epoch {
+    /// The new cluster. Each restore draws another id.
+    pub cluster: ClusterId,
+    /// The time since 1970 on the wall clock of its first member. It tells two restores of one backup apart.
+    pub began: Duration,
+}
+
+impl Epoch {
+    /// An epoch, for tests of a state machine.
+    #[must_use]
+    pub const fn new(cluster: ClusterId, began: Duration) -> Self {
+        Self { cluster, began }
     }
 }
 

@@ -110,11 +110,12 @@ pub(super) fn digest_of_witness(applied: LogIndex) -> u64 {
 #[doc(hidden)]
 pub struct Saving<S> {
     applier: Applier<S>,
-    next: Next,
+    pub(crate) next: Next,
 }
 
+/// The place of a part in a snapshot.
 #[derive(Clone, Debug)]
-enum Next {
+pub(crate) enum Next {
     Witness(Incarnation),
     Time,
     Sessions(SessionId),

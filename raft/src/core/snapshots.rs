@@ -155,6 +155,13 @@ impl Core {
         followers.filter_map(|(to, progress)| progress.shipment().map(|(last, bytes)| (*to, last, bytes)))
     }
 
+    /// Those whose first part was sent several times in vain, although the follower answers heartbeats.
+    pub(crate) fn ignored_shipments(&self) -> impl Iterator<Item = (NodeId, LogId)> + '_ {
+        let is_ignored =
+            |to| matches!(&self.role, Role::Leader(leader) if leader.progress(to).is_some_and(Progress::ignores_snapshot));
+        self.shipments().filter(move |(to, ..)| is_ignored(*to)).map(|(to, last, _)| (to, last))
+    }
+
     /// An index behind which the log is still needed: followers that receive a snapshot, or have just got one, go on there.
     /// Those that are not heard any more or cannot store it do not count, or the log would grow for ever.
     fn needed_behind(&self, now: LocalTime) -> LogIndex {

@@ -32,6 +32,7 @@ impl<S: StateMachine> Node<S> {
                 }
                 self.step(now, core::Input::Snapshot(SnapshotInput::Read { to, part: None }), out);
             }
+            News::Counted(counted) => self.on_counted(now, counted, out),
             News::Dropped(last) => self.tell_of_no_snapshot(last, out),
             News::Restored(applier, header, asked) => self.take_over(now, Some(applier), &header, Some(asked), out),
             News::Taken(last) => {
@@ -69,9 +70,7 @@ impl<S: StateMachine> Node<S> {
     fn tell_of_no_snapshot(&mut self, last: LogId, out: &mut Effects<Self>) {
         out.observe(Observation::SnapshotDropped { last });
         let NodePhase::Running(running) = &mut self.phase else { return };
-        for to in running.snapshots.take_asked(LogIndex(u64::MAX)) {
-            out.push(Effect::Reply { to, reply: Reply::Refused(Refused::NoSnapshot) });
-        }
+        running.refuse_snapshots(out);
     }
 
     /// Lets the core take a snapshot over, and then the applier. At a boot, the applier has the state already.
@@ -133,6 +132,7 @@ impl<S: StateMachine> Node<S> {
     #[inline(never)]
     pub(super) fn work_on_snapshots(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         if self.running().is_some_and(|running| running.snapshots.is_light()) {
+            self.take_received_over(now, out);
             self.order_files(now, out);
         }
         self.take_snapshot_if_due(now, out);
@@ -171,13 +171,18 @@ impl<S: StateMachine> Node<S> {
     /// Begins to write a snapshot, or relies on a light one.
     pub(super) fn begin_snapshot(&mut self, now: LocalTime, begun: Begun<S>, out: &mut Effects<Self>) {
         let NodePhase::Running(running) = &mut self.phase else { return };
-        let Begun { header, is_light, saving } = begun;
+        let Begun { header, is_light, is_streamed, saving } = begun;
         let last = header.last;
-        if is_light {
+        if is_light || is_streamed {
             // A leader may have begun to send one meanwhile.
             if running.snapshots.may_take(last.index) {
-                running.snapshots.take(&self.config, saving, &header);
-                self.rely_on_database(now, &header, out);
+                match saving {
+                    Some(saving) if is_streamed => running.snapshots.stream(&self.config, saving, &header),
+                    saving => _ = running.snapshots.take(&self.config, saving, &header),
+                }
+                if is_light {
+                    self.rely_on_database(now, &header, out);
+                }
             }
         } else if !running.snapshots.take(&self.config, saving, &header) {
             // A state machine that persists its state goes on doing so. The log stays whole.
@@ -194,6 +199,13 @@ impl<S: StateMachine> Node<S> {
 }
 
 impl<S: StateMachine> Running<S> {
+    /// Tells all operators who wait for a snapshot that there is none.
+    pub(super) fn refuse_snapshots(&mut self, out: &mut Effects<Node<S>>) {
+        for to in self.snapshots.take_asked(LogIndex(u64::MAX)) {
+            out.push(Effect::Reply { to, reply: Reply::Refused(Refused::NoSnapshot) });
+        }
+    }
+
     /// Lets the core offer another snapshot to followers, if it offers an unreadable one and the log reaches another. A database
     /// may have started without a snapshot of its state. A new one is due, but the state machine may refuse it again and again.
     pub(super) fn offer_another(&mut self, unreadable: LogId) {

@@ -20,6 +20,8 @@ pub(super) struct Draft<S> {
     pub bytes: u64,
     /// The parts from a leader since the last sync.
     pub unsynced: u32,
+    /// False if a leader's parts only go into a state machine, which then persists them.
+    pub has_file: bool,
     pub step: Step<S>,
     pub source: Source<S>,
 }
@@ -31,6 +33,8 @@ pub(super) enum Step<S> {
     Rename,
     SyncDir,
     Restore(Box<Restore<S>>),
+    /// The end of a draft without a file.
+    Persist,
 }
 
 #[derive(Clone, Debug)]
@@ -53,7 +57,10 @@ impl<S: StateMachine> Draft<S> {
         let (file, offset) = (self.file(), self.bytes);
         self.bytes += bytes.len() as u64;
         if is_last {
-            self.step = Step::Rename;
+            self.step = if self.has_file { Step::Rename } else { Step::Persist };
+        }
+        if !self.has_file {
+            return super::stream::pause();
         }
         if is_last || must_sync { DiskOp::WriteSync { file, offset, bytes } } else { DiskOp::Write { file, offset, bytes } }
     }

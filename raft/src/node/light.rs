@@ -3,7 +3,7 @@
 //! ```text
 //!  a snapshot is due ---> persist ---> the log's head is purged
 //!                                 \
-//!                                  +-> a file, only if an operator has asked, or a follower needs one
+//!                                  +-> a file or a stream, only if an operator has asked, or a follower needs one
 //! ```
 //!
 //! A light snapshot has no file, so nobody can take it for a whole one. The core offers followers the newest file that the log still
@@ -19,7 +19,7 @@ use crate::core::{self, Core, SnapshotInput};
 use crate::observation::Observation;
 use crate::process::Effects;
 use crate::store::snapshot::SnapshotHeader;
-use crate::types::{LocalTime, LogIndex, NodeId};
+use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 
 /// The entries that trail a light snapshot have at most the bytes of so many periods between two snapshots. A start reads them all.
 const TRAILING_PERIODS: u64 = 4;
@@ -36,25 +36,81 @@ impl<S: StateMachine> Node<S> {
         snapshots.publish(header);
         let mut sink = EffectSink { store: &mut self.store, outbox, waiting, snapshots, out };
         core.handle(now, core::Input::Snapshot(SnapshotInput::Kept { last, purge_to }), &mut sink);
-        snapshots.remove_stale(|file| core.log().holds(file) || file.index > last.index || core.is_sending(file));
+        let streams = snapshots.has_streams;
+        snapshots.remove_stale(|file| core.log().holds(file) && !streams || file.index > last.index || core.is_sending(file));
         if !snapshots.can_send(core.snapshot()) {
             let offered = core.snapshot();
             running.offer_another(offered);
         }
     }
 
+    pub(super) fn take_received_over(&mut self, now: LocalTime, out: &mut Effects<Self>) {
+        let NodePhase::Running(running) = &mut self.phase else { return };
+        let follows = matches!(running.core.role(), Role::Follower(_));
+        if let Some(news) = running.seat.here().and_then(|old| running.snapshots.persist_received(&self.config, old, follows)) {
+            self.on_news(now, news, out);
+        }
+    }
+
+    /// Offers a stream to followers and operators, or tells them that there is none.
+    pub(super) fn on_counted(&mut self, now: LocalTime, counted: Result<LogId, ()>, out: &mut Effects<Self>) {
+        let NodePhase::Running(running) = &mut self.phase else { return };
+        let Ok(last) = counted else {
+            running.snapshots.streams.rest(now);
+            return running.refuse_snapshots(out);
+        };
+        running.core.offer_snapshot(last);
+        running.snapshots.answer(last.index, out);
+    }
+
     /// Answers the reads of snapshots that have no file. The core then begins anew with each answer of the follower, until there is one.
     pub(super) fn order_files(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
+        snapshots.help_log(now, &mut self.store);
+        snapshots.streams.remove_idle(now, |last| core.is_sending(last));
+        // A follower without room ignores the first part. The log must not grow for it, and a later state may be smaller.
+        for (to, sent) in Vec::from_iter(core.ignored_shipments()) {
+            if sent.index < snapshots.schedule.latest() && snapshots.streams.withdraw(sent, now) {
+                core.offer_snapshot(core.log().id_at(snapshots.schedule.latest()).unwrap_or(sent));
+                snapshots.want(to, sent, 0);
+            }
+        }
         while let Some(to) = snapshots.take_wanted_in_vain(|node| !core.membership().is_witness(node)) {
             // A follower that has died during a transfer would cost a file after each purge.
-            if !snapshots.can_send(core.snapshot()) && is_heard(core, to, self.config.raft.timing.election_timeout_max_ns, now) {
+            if !snapshots.can_send(core.snapshot())
+                && !snapshots.streams.rests(now)
+                && is_heard(core, to, self.config.raft.timing.election_timeout_max_ns, now)
+            {
                 snapshots.want_file(LogIndex(1));
             }
             let mut sink = EffectSink { store: &mut self.store, outbox, waiting, snapshots, out };
             core.handle(now, core::Input::Snapshot(SnapshotInput::Read { to, part: None }), &mut sink);
         }
+    }
+}
+
+/// The steps of streams, which a driver takes beside the node.
+#[cfg(feature = "driver")]
+impl<S: StateMachine + Send + 'static> Node<S> {
+    /// The step that should be taken before an operation.
+    pub(crate) fn stream_step(&mut self, op: crate::process::OpId) -> Option<impl FnOnce() + use<S>> {
+        let NodePhase::Running(running) = &mut self.phase else { return None };
+        let step = running.snapshots.step_of(op)?.clone();
+        let take = running.snapshots.streams.lend(step)?;
+        Some(move || drop(take()))
+    }
+
+    /// The step that reads some bytes for a backup; `None` if there is no such stream.
+    pub(crate) fn read_stream(
+        &mut self,
+        last: LogId,
+        offset: u64,
+        len: u64,
+    ) -> Option<impl FnOnce() -> Option<bytes::Bytes> + use<S>> {
+        let NodePhase::Running(running) = &mut self.phase else { return None };
+        let (step, _) = running.snapshots.streams.read(last, offset, len)?;
+        running.snapshots.streams.lend(step)
     }
 }
 

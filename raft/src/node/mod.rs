@@ -29,6 +29,7 @@ mod schedule;
 mod shortage;
 mod snapshots;
 mod status;
+mod stream;
 mod turns;
 mod under_way;
 mod waiting;
@@ -68,6 +69,8 @@ use self::request::{Refused, Reply, Request};
 use self::reserve::Room;
 use self::restore::Restored;
 use self::snapshots::Snapshots;
+#[cfg(feature = "driver")]
+pub(crate) use self::stream::is_pause;
 pub use self::under_way::{UnderWay, Work};
 use self::waiting::Waiting;
 
@@ -393,7 +396,7 @@ impl<S: StateMachine> Node<S> {
         {
             self.phase = NodePhase::Halted(None);
             let reason = if self.config.machine.has_light_snapshots() {
-                "the head of the log was purged, and the state machine's own files are lost, damaged or older"
+                "the head of the log was purged, and the state machine's own files are lost, damaged or older, or lack room"
             } else {
                 "the head of the log was purged, and no whole snapshot covers it"
             };
@@ -435,6 +438,9 @@ impl<S: StateMachine> Node<S> {
         self.identity.iter().for_each(|identity| core.sign_with(identity.tag()));
         core.take_parts_ahead(arriving::room_bytes(&self.config.raft.limits));
         core.probe_disks();
+        if self.config.machine.streams_snapshots() && self.config.machine.has_light_snapshots() {
+            self.store.try_room();
+        }
         self.phase = NodePhase::Running(Box::new(Running {
             core,
             snapshots: Snapshots::new(&self.config, snapshots, snapshot_parts, applier.applied())

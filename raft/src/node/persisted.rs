@@ -26,6 +26,8 @@ pub(super) struct Begun<S> {
     pub header: SnapshotHeader,
     /// True if the persisted state counts as a [light snapshot](super::light).
     pub is_light: bool,
+    /// True if a [stream](super::stream) takes the place of a file.
+    pub is_streamed: bool,
     /// The source of a file; `None` if none is needed, or the state machine has no snapshots.
     pub saving: Option<Saving<S>>,
 }
@@ -34,7 +36,17 @@ pub(super) struct Begun<S> {
 pub(super) fn begin<S: StateMachine>(applier: &mut Applier<S>, header: SnapshotHeader, needs_file: bool) -> Begun<S> {
     persist(applier, &header);
     let is_light = applier.witness().is_none() && is_light_snapshot(applier.machine(), &header);
-    Begun { header, is_light, saving: (needs_file || !is_light).then(|| Saving::begin(applier)).flatten() }
+    let machine = applier.machine();
+    let is_streamed = applier.witness().is_none()
+        && machine.streams_snapshots()
+        && machine.has_light_snapshots()
+        && machine.save(None).is_some();
+    Begun {
+        header,
+        is_light,
+        is_streamed,
+        saving: (needs_file || !is_light && !is_streamed).then(|| Saving::begin(applier)).flatten(),
+    }
 }
 
 /// A `persist` returns no error, so the note must show that it has worked. Without snapshots, followers may need each entry.

@@ -193,6 +193,9 @@ pub enum Refused {
         "not every member can read it: it is one of another state machine, or of a newer version; `squallctl status` shows the versions"
     )]
     Unreadable,
+    /// The state machine has no room for the command. Clients of older releases hear [`Self::Busy`].
+    #[error("the disks of the members have no room for it; `squallctl status` names them")]
+    NoRoom,
 }
 
 impl From<RequestError> for Refused {
@@ -306,6 +309,7 @@ impl HashEncode for Reply {
             Self::Refused(Refused::TooLarge) => sink.u64(5),
             Self::Refused(Refused::NotReady) => sink.u64(6),
             Self::Refused(Refused::Unreadable) => sink.u64(21),
+            Self::Refused(Refused::NoRoom) => sink.u64(24),
             Self::Status(status) => {
                 sink.u64(22);
                 sink.bytes(status.to_string().as_bytes());

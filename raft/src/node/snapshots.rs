@@ -18,6 +18,7 @@
 //! Read next: [`super::draft`], [`super::arriving`], [`super::restore`].
 
 use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -27,6 +28,7 @@ use super::request::Reply;
 use super::reserve::{Reserve, Room};
 use super::restore::{Restore, Restored};
 use super::schedule::{Schedule, due_behind};
+use super::stream::{self, Streams};
 use super::turns::{PIECES_MAX, Turns};
 use super::{Node, NodeConfig, UnderWay, Work};
 use crate::applier::snapshot::Saving;
@@ -38,10 +40,12 @@ use crate::message::{Envelope, SnapshotPart};
 use crate::process::{DiskError, DiskOp, DiskReply, Effect, Effects, FileName, OpId, RequestId};
 use crate::store::snapshot::{SnapshotHeader, file_name, parse_name, part_name, put_record};
 use crate::store::{Output, wal::Wal};
-use crate::types::{LogId, LogIndex, NodeId};
+use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 
 /// One of so many parts from a leader is synced, with all before it. A restart forgets the others.
 const PARTS_PER_SYNC: u32 = 8;
+
+const ROOM_PAUSE_NS: u64 = 20_000_000;
 
 /// The last entries and the lengths of some snapshots.
 pub(super) type Files = Vec<(LogId, u64)>;
@@ -70,6 +74,8 @@ pub(super) struct Snapshots<S> {
     /// Parts that followers need. The first one is being read.
     wanted: VecDeque<(NodeId, LogId, u64)>,
     reading: Option<OpId>,
+    /// The step of that read and the length of its snapshot, if that is a stream.
+    streaming: Option<(Arc<stream::Step>, u64)>,
     /// Snapshots that a follower or this node could not read. They stay until another one takes their place, but are not sent again.
     damaged: BTreeSet<LogId>,
     /// An answer to the leader, if nothing must be written before it.
@@ -81,6 +87,12 @@ pub(super) struct Snapshots<S> {
     is_proportional: bool,
     /// Set for a state machine with [light snapshots](super::light).
     light: Option<Light>,
+    pub streams: Streams<S>,
+    pub has_streams: bool,
+    /// True once a snapshot has turned out to be one for a witness, which has no state machine to persist it.
+    receives_file: bool,
+    /// The time from which a log without room may try again.
+    tries_room_at: LocalTime,
 }
 
 /// The files of a node that takes light snapshots.
@@ -103,6 +115,8 @@ pub(super) enum News<S> {
     Taken(LogId),
     /// A snapshot of the leader is whole, and this state came from it.
     Restored(Box<Applier<S>>, SnapshotHeader, Envelope),
+    /// A stream was counted, or has failed.
+    Counted(Result<LogId, ()>),
     /// A snapshot was given up.
     Dropped(LogId),
 }
@@ -135,12 +149,17 @@ impl<S: StateMachine> Snapshots<S> {
             removes: false,
             wanted: VecDeque::new(),
             reading: None,
+            streaming: None,
             damaged: BTreeSet::new(),
             answer: None,
             room_bytes: arriving::room_bytes(&config.raft.limits),
             reserve,
             is_proportional: false,
+            has_streams: light.is_some() && config.machine.streams_snapshots(),
+            tries_room_at: LocalTime(0),
+            receives_file: false,
             light,
+            streams: Streams::NONE,
         }
     }
 
@@ -158,6 +177,9 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// The snapshot that is being taken, received or restored.
     pub fn under_way(&self) -> Option<UnderWay> {
+        if let Some((last, bytes, _)) = self.streams.counting() {
+            return Some(UnderWay { work: Work::Taking, last, bytes, total_bytes: None });
+        }
         let Draft { last, bytes, step, source, .. } = self.draft.as_ref()?;
         let (work, bytes, total_bytes) = match (step, source) {
             (Step::Restore(restore), _) => (Work::Restoring, restore.bytes(), Some(*bytes)),
@@ -184,7 +206,8 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// The whole snapshots that are not known to be damaged, the newest first.
     pub fn undamaged(&self) -> impl Iterator<Item = LogId> + '_ {
-        self.kept.iter().rev().map(|(last, _)| *last).filter(|last| !self.damaged.contains(last))
+        let files = self.kept.iter().rev().map(|(last, _)| *last).filter(|last| !self.damaged.contains(last));
+        self.streams.on_offer().chain(files)
     }
 
     /// Returns whether a snapshot of the state at an index is due, and no other one is in its way.
@@ -192,7 +215,7 @@ impl<S: StateMachine> Snapshots<S> {
     pub fn may_take(&self, applied: LogIndex) -> bool {
         self.schedule.is_due(applied)
             && match &self.draft {
-                None => true,
+                None => self.streams.counting().is_none(),
                 // It has its final name already, and nobody would remove it.
                 Some(Draft { step: Step::SyncDir, .. }) => false,
                 // A node that applies so many entries needs no leader's snapshot.
@@ -211,7 +234,7 @@ impl<S: StateMachine> Snapshots<S> {
         if !self.may_take(last.index) {
             return true; // A leader has begun to send one meanwhile.
         }
-        self.garbage.extend(self.draft.take().map(|draft| part_name(draft.last)));
+        self.garbage.extend(self.draft.take().filter(|draft| draft.has_file).map(|draft| part_name(draft.last)));
         let before = std::mem::replace(&mut self.schedule, Schedule::behind(config, last.index));
         match &mut self.light {
             Some(light) if saving.is_none() => {
@@ -233,7 +256,7 @@ impl<S: StateMachine> Snapshots<S> {
         let mut bytes = Vec::new();
         put_record(&header.encode(), &mut bytes);
         let source = Source::State(Box::new(saving), bytes.into());
-        self.draft = Some(Draft { last, bytes: 0, unsynced: 0, step: Step::Create, source });
+        self.draft = Some(Draft { last, bytes: 0, unsynced: 0, has_file: true, step: Step::Create, source });
         self.turns = Turns::default();
         true
     }
@@ -242,6 +265,7 @@ impl<S: StateMachine> Snapshots<S> {
     #[cold]
     pub fn order(&mut self, id: RequestId, applied: LogIndex) -> Option<Reply> {
         let newest = self.kept.last().map_or(LogIndex(0), |(last, _)| last.index);
+        // An older stream may have lost its records meanwhile, so each order counts anew.
         if newest >= applied {
             return Some(Reply::NothingNew { index: newest });
         }
@@ -270,6 +294,7 @@ impl<S: StateMachine> Snapshots<S> {
     /// Takes another snapshot, because a follower could not read this one.
     #[cold]
     pub fn replace(&mut self, last: LogId) {
+        self.streams.remove(last);
         self.damaged.insert(last);
         self.schedule.take_soon();
     }
@@ -307,13 +332,15 @@ impl<S: StateMachine> Snapshots<S> {
 
     fn begin_to_receive(&mut self, asked: &Envelope, part: &SnapshotPart) {
         let last = part.last;
-        let old = self.draft.take().map(|draft| draft.last);
+        let old = self.draft.take().filter(|draft| draft.has_file).map(|draft| draft.last);
         let begun = self.begun.take_if(|(begun, bytes)| *begun == last && *bytes > 0 && *bytes < part.file_bytes);
         let old = old.or(self.begun.take().map(|(last, _)| last));
         self.garbage.extend(old.map(part_name).into_iter().chain(self.reserve.release()));
-        let (bytes, step) = begun.map_or((0, Step::Create), |(_, bytes)| (bytes, Step::Write));
+        let has_file = !self.has_streams || self.receives_file || begun.is_some();
+        let (bytes, step) =
+            begun.map_or((0, if has_file { Step::Create } else { Step::Write }), |(_, bytes)| (bytes, Step::Write));
         let source = Source::Leader(Box::new(Arriving::begin(*asked, part, bytes, self.room_bytes)));
-        self.draft = Some(Draft { last, bytes, unsynced: 0, step, source });
+        self.draft = Some(Draft { last, bytes, unsynced: 0, has_file, step, source });
     }
 
     /// Takes an answer to the leader.
@@ -334,6 +361,8 @@ impl<S: StateMachine> Snapshots<S> {
         if self.is_proportional {
             self.schedule.bytes_min = newest.1 / 2;
         }
+        // With streams, no entry ever needs room in a file.
+        let newest = if self.has_streams { (log.last().index, 0) } else { newest };
         self.reserve.follow(newest, log, store.segments(), self.draft.is_none());
     }
 
@@ -350,7 +379,7 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// Returns whether this node writes a snapshot of its own state.
     pub const fn is_taking(&self) -> bool {
-        matches!(self.draft, Some(Draft { source: Source::State(..), .. }))
+        matches!(self.draft, Some(Draft { source: Source::State(..), .. })) || self.streams.counting().is_some()
     }
 
     /// Returns whether an operation is one of a snapshot.
@@ -376,7 +405,13 @@ impl<S: StateMachine> Snapshots<S> {
             && let Some((_, last, offset)) = self.wanted.front()
         {
             let len = config.raft.limits.append_bytes_max;
-            self.reading = Some(store.start_beside(DiskOp::Read { file: file_name(*last), offset: *offset, len }, out));
+            self.streaming = self.streams.read(*last, *offset, len);
+            let read = if self.streaming.is_some() {
+                stream::pause()
+            } else {
+                DiskOp::Read { file: file_name(*last), offset: *offset, len }
+            };
+            self.reading = Some(store.start_beside(read, out));
         }
     }
 
@@ -387,6 +422,7 @@ impl<S: StateMachine> Snapshots<S> {
             || !self.garbage.is_empty()
             || !self.wanted.is_empty()
             || self.answer.is_some()
+            || !self.streams.is_empty()
             || self.reserve.is_wanted()
     }
 
@@ -418,12 +454,12 @@ impl<S: StateMachine> Snapshots<S> {
             return Some(DiskOp::Remove { file });
         }
         let Some(draft) = self.draft.as_mut() else {
-            return self.reserve.next();
+            return self.reserve.next().or_else(|| self.streams.counting().map(|_| stream::pause()));
         };
         let file = draft.file();
         match &mut draft.step {
             Step::Create => Some(DiskOp::Create { file }),
-            Step::Write => None,
+            Step::Write | Step::Persist => None,
             Step::Rename => Some(DiskOp::Rename { from: file, to: file_name(draft.last) }),
             Step::SyncDir => Some(DiskOp::SyncDir),
             Step::Restore(restore) => Some(restore.next_read()),
@@ -454,7 +490,7 @@ impl<S: StateMachine> Snapshots<S> {
 
     fn piece_written(&mut self, config: &NodeConfig<S>, is_ok: bool) -> Option<News<S>> {
         let draft = self.draft.as_mut()?;
-        if !is_ok || matches!(&draft.source, Source::State(saving, _) if saving.has_failed()) {
+        if !is_ok && draft.has_file || matches!(&draft.source, Source::State(saving, _) if saving.has_failed()) {
             return Some(self.give_up());
         }
         let Source::Leader(arriving) = &mut draft.source else { return None };
@@ -463,6 +499,14 @@ impl<S: StateMachine> Snapshots<S> {
 
     fn read(&mut self, result: &Result<DiskReply, DiskError>) -> Option<News<S>> {
         let (to, last, offset) = self.wanted.pop_front()?;
+        if let Some((step, file_bytes)) = self.streaming.take() {
+            let Some(bytes) = self.streams.take(&step) else {
+                self.streams.remove(last);
+                return Some(News::Unreadable(to, last));
+            };
+            let part = Some(Box::new(SnapshotPart { last, file_bytes, offset, bytes }));
+            return Some(News::Input(SnapshotInput::Read { to, part }));
+        }
         let sent = self.kept.iter().find(|(kept, _)| *kept == last && !self.damaged.contains(&last));
         let file_bytes = sent.map(|(_, bytes)| *bytes);
         let part = match (result, file_bytes) {
@@ -492,11 +536,11 @@ impl<S: StateMachine> Snapshots<S> {
             }
             return None;
         }
-        let draft = self.draft.as_mut()?;
+        let Some(draft) = self.draft.as_mut() else { return self.streams.count().map(News::Counted) };
         let Ok(reply) = result else { return Some(self.give_up()) };
         match &mut draft.step {
             Step::Create => draft.step = Step::Write,
-            Step::Write => {}
+            Step::Write | Step::Persist => {}
             Step::Rename => draft.step = Step::SyncDir,
             Step::SyncDir => {
                 let whole = (draft.last, draft.bytes);
@@ -552,7 +596,8 @@ impl<S: StateMachine> Snapshots<S> {
         }
         // An earlier snapshot of the same state stays whole.
         let is_kept = self.len_of(draft.last).is_some();
-        self.garbage.extend((!is_kept).then(|| file_name(draft.last)).into_iter().chain([draft.file()]));
+        self.garbage
+            .extend((!is_kept).then(|| file_name(draft.last)).into_iter().chain([draft.file()]).filter(|_| draft.has_file));
         if self.kept.is_empty() {
             self.reserve.want_again()
         } else {
@@ -607,7 +652,7 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// Checks that each operation that is due has begun, and no more than are allowed.
     pub fn audit_operations(&self) -> Result<(), String> {
-        let is_due = self.draft.as_ref().is_some_and(|draft| !matches!(draft.step, Step::Write));
+        let is_due = self.draft.as_ref().is_some_and(|draft| !matches!(draft.step, Step::Write | Step::Persist));
         ensure!(self.is_writing() || !is_due, "found a snapshot whose next step has not begun");
         ensure!(self.reading.is_some() != self.wanted.is_empty(), "found a part that is wanted or being read, and not both");
         ensure!(
@@ -639,9 +684,51 @@ impl<S: StateMachine> Snapshots<S> {
         self.light.is_some()
     }
 
-    /// The last entry of the newest file, if the node takes light snapshots.
+    /// The step of a stream that an operation stands for.
+    #[cfg(feature = "driver")]
+    pub fn step_of(&self, op: OpId) -> Option<&Arc<stream::Step>> {
+        if self.reading == Some(op) {
+            Some(&self.streaming.as_ref()?.0)
+        } else {
+            Some(self.streams.counting().filter(|_| self.writing == Some(op))?.2)
+        }
+    }
+
+    /// Gives the reserve to a log without room, and lets that try again now and then. The state machine frees room without it.
+    pub fn help_log(&mut self, now: LocalTime, store: &mut Wal) {
+        if self.has_streams && now >= self.tries_room_at && store.try_room() {
+            self.tries_room_at = now.plus_ns(ROOM_PAUSE_NS);
+            self.garbage.extend(self.reserve.release());
+        }
+    }
+
+    /// Ends a leader's snapshot without a file, if all its parts are in the new state machine. That one persists them, and so replaces
+    /// the files of the old one. The node must take it over in the same step, and no job may have the old one.
+    pub fn persist_received(&mut self, config: &NodeConfig<S>, old: &Applier<S>, follows: bool) -> Option<News<S>> {
+        let is_idle = !self.is_writing();
+        let Draft { step: Step::Persist, source: Source::Leader(arriving), .. } = self.draft.as_mut().filter(|_| is_idle)? else {
+            return None;
+        };
+        let Some((header, mut new)) = arriving.take_restored().filter(|_| follows) else { return Some(self.give_up()) };
+        self.receives_file = new.witness().is_some();
+        if self.receives_file
+            || new.applied() > old.applied() && !super::persisted::begin(&mut new, header.clone(), false).is_light
+        {
+            return Some(self.give_up());
+        }
+        self.restored(config, (header, new))
+    }
+
+    /// Notes a light snapshot, and begins a stream of it.
+    pub fn stream(&mut self, config: &NodeConfig<S>, saving: Saving<S>, header: &SnapshotHeader) {
+        self.light = Some(Light::default());
+        self.take(config, None, header);
+        self.streams.begin(saving, header);
+    }
+
+    /// The last entry of the newest file or stream, if the node takes light snapshots.
     pub fn newest_beside_light(&self) -> Option<LogId> {
-        self.is_light().then(|| self.kept.last().map(|(last, _)| *last).unwrap_or_default())
+        self.is_light().then(|| self.kept.last().copied().max(self.streams.ready().next()).unwrap_or_default().0)
     }
 
     /// Returns whether a snapshot has a file that is not known to be damaged.
@@ -652,7 +739,7 @@ impl<S: StateMachine> Snapshots<S> {
     /// Lets a snapshot with a file be taken once this index is applied.
     #[cold]
     pub fn want_file(&mut self, covering: LogIndex) {
-        let is_under_way = self.is_taking() && self.draft.as_ref().is_some_and(|draft| draft.last.index >= covering);
+        let is_under_way = self.is_taking() && self.under_way().is_some_and(|work| work.last.index >= covering);
         match &mut self.light {
             Some(_) if is_under_way => return,
             Some(light) => light.wanted_by = Some(light.wanted_by.map_or(covering, |by| by.min(covering))),
@@ -668,14 +755,20 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// Takes out a certain follower that needs a part of a snapshot that cannot be sent.
     pub fn take_wanted_in_vain(&mut self, is_meant: impl Fn(NodeId) -> bool) -> Option<NodeId> {
+        let goes_on = |last, offset| offset > 0 && self.streams.ready().any(|(stream, _)| stream == last);
         let being_read = usize::from(self.reading.is_some());
-        let place = self.wanted.iter().skip(being_read).position(|(to, last, _)| is_meant(*to) && !self.can_send(*last))?;
+        let place = self
+            .wanted
+            .iter()
+            .skip(being_read)
+            .position(|(to, last, offset)| is_meant(*to) && !self.can_send(*last) && !goes_on(*last, *offset))?;
         self.wanted.remove(being_read + place).map(|(to, ..)| to)
     }
 
-    /// Removes the files that help nobody any more. Each stays for as many bytes of entries as it has, so that a backup can read it.
+    /// Removes the files that help nobody any more. Each stays for as many bytes of entries as it has, so that a backup can read it,
+    /// unless backups read streams.
     pub fn remove_stale(&mut self, helps: impl Fn(LogId) -> bool) {
-        let log_bytes = self.light.as_ref().map_or(0, |light| light.log_bytes);
+        let log_bytes = if self.has_streams { u64::MAX } else { self.light.as_ref().map_or(0, |light| light.log_bytes) };
         let stale = self.kept.extract_if(.., |(last, bytes)| *bytes <= log_bytes && !helps(*last));
         self.garbage.extend(stale.map(|(last, _)| file_name(last)));
     }

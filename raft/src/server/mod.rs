@@ -12,6 +12,21 @@
 //!
 //! Most programs need only [`handle`]. [`Server`] is the layer below it.
 
+/// Returns whether a mutant of the handle is active (`sim/docs/mutants.md`).
+#[cfg(feature = "mutants")]
+macro_rules! mutant {
+    ($id:ident) => {
+        $crate::server::mutants::is_active($crate::mutants::Mutant::$id)
+    };
+}
+
+#[cfg(not(feature = "mutants"))]
+macro_rules! mutant {
+    ($id:ident) => {
+        false
+    };
+}
+
 // The way of a command: from a handle or a client, into a server, through its node, and to the peers.
 
 pub mod handle;
@@ -55,6 +70,10 @@ pub mod tap;
 
 mod compiled;
 
+#[cfg(feature = "mutants")]
+#[doc(hidden)]
+pub mod mutants;
+
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Weak};
@@ -72,10 +91,12 @@ use self::peers::diagnosis::Diagnosis;
 use self::peers::roster::Roster;
 use self::requests::status::Profile;
 use self::shared_node::disk::run_disk;
-pub use self::shared_node::halted::Halted;
+pub use self::shared_node::halted::{HaltCause, Halted};
 use self::shared_node::{Parts, SharedNode};
 use self::stats::Stats;
 use self::tap::Tap;
+#[doc(inline)]
+pub use self::wire::DecodeError;
 use self::wire::Hello;
 #[doc(hidden)]
 pub use self::wire::{codec, frame};

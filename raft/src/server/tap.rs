@@ -11,10 +11,14 @@ use crate::applier::StateMachine;
 use crate::node::Node;
 use crate::observation::Audience;
 use crate::process::{Effect, Input};
-use crate::types::{LocalTime, NodeId};
+use crate::types::{ClusterId, LocalTime, NodeId};
 
 /// An observer of a node's inputs and effects.
 pub trait Tap<S: StateMachine>: Send + 'static {
+    /// Called before a handle boots its node. Copies of a restored folder differ only in their origin.
+    #[doc(hidden)]
+    fn launched(&mut self, _cluster: ClusterId, _id: NodeId, _origin: Option<u64>) {}
+
     /// Called before the node handles an input.
     fn input(&mut self, now: LocalTime, input: &Input<Node<S>>) {
         let _ = (now, input);

@@ -22,7 +22,9 @@ use bytes::Bytes;
 use thiserror::Error;
 
 use super::blocking::BlockingWal;
-use super::snapshot::{Records, SnapshotFault, SnapshotHeader, aside_name, draft_name, file_name, put_record};
+use super::snapshot::{
+    RECORD_HEADER_BYTES, Records, SnapshotFault, SnapshotHeader, aside_name, draft_name, file_name, put_record,
+};
 use super::{Identity, Options, Recovered, StoreError, StoreEvent};
 use crate::applier::snapshot::{is_last, is_of_witness};
 use crate::entry::{Entry, HardState, Payload, Persist};
@@ -33,6 +35,9 @@ use crate::types::{BootNumber, ClusterId, LogId, LogIndex, Peer, Term};
 
 /// Carries out an operation in a folder, and returns when it has ended.
 pub type Execute<'a> = dyn FnMut(&DiskOp) -> Result<DiskReply, DiskError> + 'a;
+
+/// The segments of a new log are short, because its member's settings are unknown and its volume may be small.
+const SEGMENT_BYTES: u64 = 8 << 20;
 
 /// The length of a read of a snapshot.
 const READ_BYTES: u64 = 1 << 20;
@@ -83,6 +88,8 @@ pub struct Survivor {
     log: LogView,
     /// The newest whole snapshot that a start could use. The new log begins behind it.
     snapshot: Option<SnapshotHeader>,
+    /// The records behind the header in the note of a database, if that is the snapshot.
+    note: Option<Bytes>,
     members: Option<Configuration>,
     /// The last entry that the new cluster gets.
     last: LogId,
@@ -94,6 +101,14 @@ impl Survivor {
     /// # Errors
     /// If a start would refuse the log, or there is nothing in it.
     pub fn read(options: Options, old: &mut Execute<'_>) -> Result<Self, RevivalError> {
+        Self::read_with_note(options, None, old)
+    }
+
+    /// Like [`Self::read`], for a state machine with light snapshots that has [persisted](crate::StateMachine::persisted) this note.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
+    pub fn read_with_note(options: Options, note: Option<Bytes>, old: &mut Execute<'_>) -> Result<Self, RevivalError> {
         let options = Options { initialize: false, ..options };
         let mut changes = Changes::default();
         // No boot has this number. It only appears in names of files that stay in memory.
@@ -109,16 +124,23 @@ impl Survivor {
         });
 
         let purged = log.head().index;
+        let fits = |header: &SnapshotHeader| {
+            header.cluster == options.identity.cluster && (log.holds(header.last) || header.last.index > purged)
+        };
+        let noted = note.filter(|_| snapshot.is_none() && purged > LogIndex(0)).and_then(|note| split_note(&note));
+        let (noted, note) = noted.filter(|(header, _)| fits(header)).unzip();
+        let snapshot = snapshot.or(noted);
         if snapshot.is_none() && purged > LogIndex(0) {
             return Err(RevivalError::NoSnapshot { purged });
         }
         let head = snapshot.as_ref().map_or_else(LogId::default, |header| header.last);
-        let last = if log.last().index > head.index { log.last() } else { head };
+        // A database may have the state of a leader whose log differs from this one.
+        let last = if log.last().index > head.index && (note.is_none() || log.holds(head)) { log.last() } else { head };
         if last.index == LogIndex(0) {
             return Err(RevivalError::Empty);
         }
         let members = members(&log, head.index).or_else(|| snapshot.as_ref().map(|header| header.members.clone()));
-        Ok(Self { options, store, changes, hard_state, log, snapshot, members, last })
+        Ok(Self { options, store, changes, hard_state, log, snapshot, note, members, last })
     }
 
     /// The owner of the log.
@@ -144,6 +166,15 @@ impl Survivor {
     #[must_use]
     pub const fn last(&self) -> LogId {
         self.last
+    }
+
+    /// The note that a copy of the database must persist for the new cluster; `None` if that cluster begins without the database.
+    #[must_use]
+    pub fn note_for(&self, cluster: ClusterId) -> Option<Vec<u8>> {
+        let mut note = Vec::new();
+        put_record(&for_founder(self.snapshot.as_ref()?, Identity { cluster, ..self.identity() }).encode(), &mut note);
+        note.extend_from_slice(self.note.as_ref()?);
+        Some(note)
     }
 
     /// The first damaged entry that the new cluster would need.
@@ -194,9 +225,13 @@ impl Survivor {
         let node = self.options.identity.me.node;
         let identity = Identity { cluster, me: Peer { node, ..Peer::default() } };
         let alone = Configuration::of_voters([node]).expect("one voter");
-        let (mut store, _) = BlockingWal::boot(Options { identity, initialize: true, ..self.options }, boot, new)?;
+        let (mut store, _) = BlockingWal::boot(
+            Options { identity, initialize: true, segment_bytes: self.options.segment_bytes.min(SEGMENT_BYTES), ..self.options },
+            boot,
+            new,
+        )?;
         if let Some(header) = &self.snapshot {
-            take_snapshot_over(header, identity, &mut store, old, new)?;
+            take_snapshot_over(header, identity, &mut store, self.note.is_none().then_some(&mut *old), new)?;
         }
         let term = Term(self.hard_state.term.max(self.last.term).0 + 1);
         store.persist(Persist::HardState(HardState { term, vote: Some(node) }), new)?;
@@ -248,22 +283,35 @@ pub(crate) fn begin_with_snapshot(
     old: &mut Execute<'_>,
     new: &mut Execute<'_>,
 ) -> Result<(), RevivalError> {
-    let (mut store, _) = BlockingWal::boot(Options { initialize: true, ..Options::new(identity) }, boot, new)?;
-    take_snapshot_over(header, identity, &mut store, old, new)?;
+    let (mut store, _) =
+        BlockingWal::boot(Options { initialize: true, segment_bytes: SEGMENT_BYTES, ..Options::new(identity) }, boot, new)?;
+    take_snapshot_over(header, identity, &mut store, Some(old), new)?;
     Ok(store.persist(Persist::HardState(HardState { term: header.last.term.next(), vote: None }), new)?)
 }
 
 /// Lets a new log begin behind a copy of a snapshot, which names the log's owner as the only member.
 fn take_snapshot_over(
     header: &SnapshotHeader,
-    Identity { cluster, me }: Identity,
+    identity: Identity,
     store: &mut BlockingWal,
-    old: &mut Execute<'_>,
+    file: Option<&mut Execute<'_>>,
     new: &mut Execute<'_>,
 ) -> Result<(), RevivalError> {
-    let header = SnapshotHeader { cluster, members: Configuration::of_voters([me.node]).expect("one voter"), ..header.clone() };
-    copy_snapshot(&header, old, new)?;
+    let header = for_founder(header, identity);
+    file.map(|old| copy_snapshot(&header, old, new)).transpose()?;
     Ok(store.write(new, |wal, id| wal.publish(id, header.last, header.encode().into()))?)
+}
+
+fn for_founder(header: &SnapshotHeader, Identity { cluster, me }: Identity) -> SnapshotHeader {
+    SnapshotHeader { cluster, members: Configuration::of_voters([me.node]).expect("one voter"), ..header.clone() }
+}
+
+/// The header in the note of a database, and the records behind it.
+fn split_note(note: &Bytes) -> Option<(SnapshotHeader, Bytes)> {
+    let mut records = Records::default();
+    records.add_shared(note.clone());
+    let first = records.take_record().ok()??;
+    Some((SnapshotHeader::decode(&first).ok()?, note.slice(RECORD_HEADER_BYTES + first.len()..)))
 }
 
 /// The last members that a log names behind an index.

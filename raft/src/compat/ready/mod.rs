@@ -8,6 +8,7 @@
 //! | `StartNode(id, peers, election, heartbeat)` | [`RawNode::start`] with a [`Config`] and [`Ticks`] |
 //! | `RestartNode` | [`RawNode::restart`] from [`MemStorage`], which holds only persisted data; [`RawNode::restart_from`] any [`Storage`] |
 //! | `Step`, `Tick`, `Propose`, `ReadIndex`, `Campaign` | the same in lower case; a refusal is a return value |
+//! | `Message.Marshal`, `Unmarshal` | `Message::to_bytes` and `from_bytes`, with the feature `driver` or `server` |
 //! | `Ready`, `Advance` | [`RawNode::ready`], [`RawNode::advance`] |
 //! | `MsgStorageAppend` and its responses | [`Batch::persisted`], [`RawNode::persisted`] |
 //! | `Configure`, `ApplyConfig` | [`RawNode::change`]. Nobody has to apply a configuration. It comes out with the committed entries |

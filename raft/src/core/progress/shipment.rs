@@ -161,6 +161,10 @@ impl Progress {
         matches!(self.mode, Mode::Snapshot(Shipment { restarts: RESTARTS_MAX.., .. } | Shipment { waited: WAITED_MAX.., .. }))
     }
 
+    pub(in crate::core) const fn ignores_snapshot(&self) -> bool {
+        matches!(self.mode, Mode::Snapshot(Shipment { furthest: 0, room_bytes: 0, losses: 2.., .. }))
+    }
+
     /// Returns whether the follower has got a snapshot, and has gained on the log ever since.
     #[must_use]
     pub const fn catches_up(&self) -> bool {

@@ -320,7 +320,12 @@ impl Identity {
             Relation::Apart => (Verdict::Refused(Objection::OtherFounding), None),
             Relation::Undecided => return Ok(false),
             Relation::Same | Relation::Learns(_) => {
-                verdict::judge((node, from.incarnation), greeting, self.record.known(node), Standing { present, committed })
+                let known = self.record.known(node);
+                #[cfg(feature = "mutants")]
+                let mistaken = known.and_then(|known| verdict::mistaken(context.config.bug, known, &greeting.history));
+                #[cfg(feature = "mutants")]
+                let known = mistaken.as_ref().or(known);
+                verdict::judge((node, from.incarnation), greeting, known, Standing { present, committed })
             }
         };
         #[cfg(feature = "mutants")]

@@ -42,6 +42,13 @@ impl Verdict {
     }
 }
 
+/// I06: the memory of a member, if any start with the same number passes for the remembered one.
+#[cfg(feature = "mutants")]
+pub(super) fn mistaken(bug: Option<crate::mutants::Mutant>, known: &Known, history: &History) -> Option<Known> {
+    let start = *history.starts.iter().find(|start| start.number == known.start.number)?;
+    (bug == Some(crate::mutants::Mutant::I06)).then_some(Known { start, ..*known })
+}
+
 /// Judges the greeting of a node that claims an incarnation. Returns what must be remembered of it, too.
 pub(super) fn judge(
     (node, claimed): (NodeId, Incarnation),

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::errand::{Errand, Verdict};
-use super::member::{Attempts, Member};
+use super::member::{Attempts, Link, Member};
 use super::{ClusterClient, Failure, Standing};
 use crate::core::handover::HandoverError;
 use crate::membership::{Change, ChangeError, Configuration};
@@ -129,10 +129,11 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// If there is no such member, or it does not answer.
     pub async fn status(&self, who: impl Into<Who>) -> Result<Status, Failure> {
-        self.status_of(&*self.member(&who.into())?).await
+        self.status_of(&*self.member(&who.into())?, self.deadline()).await
     }
 
-    /// The status of each member that this client knows, or the reason why it has none. It needs no leader.
+    /// The status of each member that this client knows, or the reason why it has none. It needs no leader. The time limit counts for
+    /// each member.
     pub async fn statuses(&self) -> Vec<(NodeId, String, Result<Status, Failure>)> {
         self.ask_for_statuses().await
     }
@@ -142,7 +143,7 @@ impl<E: Env> ClusterClient<E> {
         Box::pin(async move {
             let mut all = Vec::new();
             for member in self.shared.present() {
-                all.push((member.options.node, member.options.address.clone(), self.status_of(&member).await));
+                all.push((member.options.node, member.options.address.clone(), self.status_of(&member, self.deadline()).await));
             }
             all.sort_by_key(|(node, ..)| *node);
             all
@@ -155,8 +156,9 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// [`Failure::Address`] if no such node is there, [`ChangeError::Nothing`] if it votes already, and those of [`Self::change`].
     pub async fn add(&self, address: &str) -> Result<NodeId, Failure> {
-        let node = self.newcomer(address).await?;
-        self.change(Change::default().voter(node).at(node, address)).await.map(|()| node)
+        let until = self.deadline();
+        let node = self.newcomer(address, until).await?;
+        self.change_until(Change::default().voter(node).at(node, address), until).await.map(|()| node)
     }
 
     /// Like [`Self::add`], for a member without a vote. A voter loses its vote.
@@ -164,8 +166,9 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// As [`Self::add`].
     pub async fn add_learner(&self, address: &str) -> Result<NodeId, Failure> {
-        let node = self.newcomer(address).await?;
-        self.change(Change::default().learner(node).at(node, address)).await.map(|()| node)
+        let until = self.deadline();
+        let node = self.newcomer(address, until).await?;
+        self.change_until(Change::default().learner(node).at(node, address), until).await.map(|()| node)
     }
 
     /// Removes a member, and returns its id. A leader hands over when it is removed.
@@ -174,8 +177,9 @@ impl<E: Env> ClusterClient<E> {
     /// [`Failure::UnknownMember`], [`ChangeError::Silent`] if the members that answer would be no quorum, and those of
     /// [`Self::change`].
     pub async fn remove(&self, who: impl Into<Who>) -> Result<NodeId, Failure> {
+        let until = self.deadline();
         let node = self.resolve(&who.into()).await?;
-        self.change(Change::default().without(node)).await.map(|()| node)
+        self.change_until(Change::default().without(node), until).await.map(|()| node)
     }
 
     /// Puts the node at an address in the place of a member, in one change, and returns the new id.
@@ -183,14 +187,15 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// Those of [`Self::add`] and [`Self::remove`].
     pub async fn replace(&self, old: impl Into<Who>, address: &str) -> Result<NodeId, Failure> {
+        let until = self.deadline();
         let old = self.resolve(&old.into()).await?;
-        let (new, members) = (self.newcomer(address).await?, self.configuration(self.deadline()).await?);
+        let (new, members) = (self.newcomer(address, until).await?, self.configuration(until).await?);
         let change = match (members.is_witness(old), members.is_voter(old)) {
             (true, _) => Change::default().witness(new),
             (false, true) => Change::default().voter(new),
             (false, false) => Change::default().learner(new),
         };
-        self.change(change.at(new, address).without(old)).await.map(|()| new)
+        self.change_until(change.at(new, address).without(old), until).await.map(|()| new)
     }
 
     /// Carries out any change of the members.
@@ -227,11 +232,14 @@ impl<E: Env> ClusterClient<E> {
                 if !errand.is_uncertain() {
                     return Err(Failure::Change(why));
                 }
-                // An earlier attempt may have done it, and its last step may not be committed yet.
+                // An earlier attempt may have done it, and its last step may not be committed yet. The barrier of a second look
+                // commits what the first one has shown.
+                let mut was_done = false;
                 while self.pause(&mut pauses, until).await {
                     match self.configuration(until).await {
                         Ok(members) if members.is_joint() => {}
-                        Ok(members) if is_done(&change, &members) => return Ok(()),
+                        Ok(members) if is_done(&change, &members) && was_done => return Ok(()),
+                        Ok(members) if is_done(&change, &members) => was_done = true,
                         _ => break,
                     }
                 }
@@ -246,7 +254,7 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// [`Failure::Handover`] if the leader stays.
     pub async fn hand_over(&self) -> Result<NodeId, Failure> {
-        self.pass_leadership(None).await
+        self.pass_leadership(None, self.deadline()).await
     }
 
     /// Lets one member take the leadership over, and returns its id. Nothing happens if it leads already.
@@ -254,7 +262,8 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// [`Failure::Handover`] if the leader stays.
     pub async fn hand_over_to(&self, who: impl Into<Who>) -> Result<NodeId, Failure> {
-        self.pass_leadership(Some(self.resolve(&who.into()).await?)).await
+        let until = self.deadline();
+        self.pass_leadership(Some(self.resolve(&who.into()).await?), until).await
     }
 
     /// Lets a member campaign now. It never disturbs a working leader; [`Self::hand_over_to`] does that.
@@ -295,9 +304,9 @@ impl<E: Env> ClusterClient<E> {
     }
 
     #[inline(never)]
-    fn pass_leadership(&self, to: Option<NodeId>) -> Boxed<'_, Result<NodeId, Failure>> {
+    fn pass_leadership(&self, to: Option<NodeId>, until: LocalTime) -> Boxed<'_, Result<NodeId, Failure>> {
         Box::pin(async move {
-            let (until, mut pauses) = (self.deadline(), self.pauses());
+            let mut pauses = self.pauses();
             loop {
                 let (leader, _) = self.confirmed_leader(until).await?;
                 if let Some(to) = to.filter(|to| *to == leader.options.node) {
@@ -326,7 +335,7 @@ impl<E: Env> ClusterClient<E> {
 
     /// A command without a session. A follower that forwards it must not take an earlier barrier for this one, so its number is drawn.
     fn new_barrier(&self) -> Request {
-        let sequence = (self.shared.env.entropy() >> 16) + 1;
+        let sequence = if mutant!(C05) { 1 } else { (self.shared.env.entropy() >> 16) + 1 };
         Request::Command { session: NO_SESSION, sequence, first_outstanding: sequence, command: Bytes::new() }
     }
 
@@ -353,8 +362,10 @@ impl<E: Env> ClusterClient<E> {
         Box::pin(async move {
             let (mut pauses, mut member) = (self.pauses(), self.pass_barrier(until).await?);
             loop {
-                let named = match self.status_of(&member).await {
-                    Ok(status) if !status.is_leader() => status.leader,
+                let named = match self.status_of(&member, until).await {
+                    Ok(status) if !status.is_leader() && !mutant!(C04) => status.leader,
+                    // A follower that forwards commands passes a barrier, too.
+                    Err(_) if self.is_handle(&member) => None,
                     status => return Ok((member, status.ok())),
                 };
                 // The route stays with a follower as long as that forwards, so the leader is asked directly.
@@ -371,6 +382,11 @@ impl<E: Env> ClusterClient<E> {
                 member = self.pass_barrier(until).await?;
             }
         })
+    }
+
+    /// Returns whether a member is known to have a handle, and so to tell its status.
+    fn is_handle(&self, member: &Member<E>) -> bool {
+        matches!(member.link, Link::Local(..)) || self.shared.bond.has_told_address(member.options.node)
     }
 
     /// The members, with every change that was committed before this call.
@@ -413,9 +429,9 @@ impl<E: Env> ClusterClient<E> {
     }
 
     #[inline(never)]
-    fn status_of<'a>(&'a self, member: &'a Member<E>) -> Boxed<'a, Result<Status, Failure>> {
+    fn status_of<'a>(&'a self, member: &'a Member<E>, until: LocalTime) -> Boxed<'a, Result<Status, Failure>> {
         Box::pin(async move {
-            match self.order(member, Request::Status, self.soon(self.deadline())).await {
+            match self.order(member, Request::Status, self.soon(until)).await {
                 Ok(Reply::Status(status)) => Ok(*status),
                 Ok(_) | Err(Failure::Unknown(_)) => {
                     Err(Failure::Address(format!("{}: found no status in time, or an older release", member.options.address)))
@@ -465,14 +481,15 @@ impl<E: Env> ClusterClient<E> {
 
     /// The id of the node at an address. A node that waits for a cluster is told of this one first.
     #[inline(never)]
-    fn newcomer<'a>(&'a self, address: &'a str) -> Boxed<'a, Result<NodeId, Failure>> {
+    fn newcomer<'a>(&'a self, address: &'a str, until: LocalTime) -> Boxed<'a, Result<NodeId, Failure>> {
         Box::pin(async move {
-            let (until, mut pauses) = (self.deadline(), self.pauses());
+            let mut pauses = self.pauses();
             let status = self.status_of_leader(until).await?;
             let invitation = Invitation { cluster: status.cluster, address: status.leader_address().map(str::to_owned) };
             let mut is_invited = false;
             loop {
-                let found = match probe(&self.shared.env, address, Some(&invitation)).await {
+                let answer = self.shared.in_time(until, probe(&self.shared.env, address, Some(&invitation))).await;
+                let found = match answer.map_err(|_| Failure::Address(format!("{address}: found no answer in time")))? {
                     Ok(Found { cluster: Some(cluster), node }) if cluster == status.cluster => return Ok(node),
                     Ok(Found { cluster: Some(cluster), .. }) => {
                         let found =

@@ -77,7 +77,7 @@ impl Errand {
         match answer {
             Ok(Reply::SessionExpired) => definite(Verdict::Reopen),
             Ok(Reply::Forgotten) => definite(Verdict::Renumber),
-            Ok(Reply::Refused(refused @ (Refused::TooLarge | Refused::NotAllowed | Refused::Unreadable))) => {
+            Ok(Reply::Refused(refused @ (Refused::TooLarge | Refused::NotAllowed | Refused::Unreadable | Refused::NoRoom))) => {
                 definite(Verdict::Refused(refused))
             }
             Ok(Reply::Refused(_)) | Err(Unanswered::NeverSent) => Verdict::Again,

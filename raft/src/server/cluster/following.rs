@@ -3,6 +3,7 @@
 //! Not here: the question to an address (`server/connecting/probe.rs`).
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
 use super::member::{Link, Local, Member};
@@ -64,7 +65,8 @@ impl<E: Env> ClusterClient<E> {
                 troubles.join("; ")
             });
         };
-        let mut entrances = Vec::from_iter(seen.iter().filter(|seen| seen.is_detour()).map(|seen| seen.name.clone()));
+        let mut entrances =
+            Vec::from_iter(seen.iter().filter(|seen| seen.is_detour() && !mutant!(C08)).map(|seen| seen.name.clone()));
         entrances.dedup();
         let bond = Arc::new(Bond::through(entrances));
         status.origin.into_iter().for_each(|origin| _ = bond.origin.set(origin));
@@ -172,6 +174,8 @@ async fn keep_following<E: Env>(client: Weak<ClientState<E>>, env: E, first: Vec
         let seen = probe::survey(&env, &names, &Question { samples: 0, ..Question::for_status() }).await;
         let Some(client) = client.upgrade() else { return };
         let ours = Vec::from_iter(seen.iter().filter(|seen| client.is_own(seen)).cloned());
+        let has_leader = |seen: &Sighting| seen.status().is_ok_and(|status| status.leader.is_some());
+        client.tip.sees_successor.store(ours.is_empty() && seen.iter().any(has_leader), Ordering::Relaxed);
         if let Some((reached, status)) = probe::best(&probe::answers(&ours)) {
             client.follow(status, Some(reached));
         }
@@ -218,7 +222,10 @@ impl<E: Env> ClientState<E> {
             Some(known) if matches!(known.link, Link::Local(..)) || known.options.address == address && !known.is_gone() => {
                 return;
             }
-            Some(known) => *known = Member::connect(&self.env, options, &self.bond),
+            Some(known) => {
+                let own = self.own.clone().filter(|own| own.options.node == node);
+                *known = own.unwrap_or_else(|| Member::connect(&self.env, options, &self.bond));
+            }
             None => {
                 members.push(Member::connect(&self.env, options, &self.bond));
                 route.add_leader(node, self.env.entropy());

@@ -9,10 +9,11 @@ use crate::server::compiled::Boxed;
 use crate::server::connecting::bond::Bond;
 use crate::server::connecting::dialling::Trouble;
 use crate::server::env::Env;
+use crate::server::requests::fence::Fence;
 use crate::types::NodeId;
 
 /// Hands a request to a server in this process. Returns `None` if that server has ended.
-pub(in crate::server) type Local = Box<dyn Fn(Request) -> Option<Boxed<'static, Reply>> + Send + Sync>;
+pub(in crate::server) type Local = Box<dyn Fn(Request, Option<Fence>) -> Option<Boxed<'static, Reply>> + Send + Sync>;
 
 /// The attempts of one query that may still get an answer.
 pub(super) type Attempts = BTreeMap<NodeId, Pending>;
@@ -60,7 +61,7 @@ impl<E: Env> Member<E> {
             }
             Link::Remote(client) => client.ask(request, patience_ns).await,
             Link::Local(env, call) => {
-                let reply = call(request).ok_or(Unanswered::NeverSent)?;
+                let reply = call(request, None).ok_or(Unanswered::NeverSent)?;
                 tokio::select! {
                     biased;
                     reply = reply => Ok(reply),

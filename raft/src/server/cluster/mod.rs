@@ -53,6 +53,8 @@ mod admin;
 
 mod errand;
 
+mod fenced;
+
 mod following;
 
 mod member;
@@ -78,7 +80,7 @@ use tokio::sync::{Notify, Semaphore};
 pub use self::admin::{Snapshot, Who};
 use self::errand::{Errand, Verdict};
 pub use self::following::Addresses;
-use self::member::{Attempts, Member};
+use self::member::{Attempts, Link, Member};
 pub use self::reading::Reading;
 use self::route::{Next, Route};
 use self::tip::Tip;
@@ -90,6 +92,7 @@ use super::connecting::bond::Bond;
 use super::connecting::dialling::Trouble;
 use super::env::Env;
 use super::env::tasks::lock;
+use super::requests::fence::Fence;
 use crate::core::handover::HandoverError;
 use crate::membership::ChangeError;
 use crate::node::request::{Refused, Reply, Request};
@@ -104,6 +107,9 @@ const SESSIONS_MAX: usize = 8;
 
 /// Time limit for a request, unless [`ClusterClient::within`] sets another one.
 const PATIENCE: Duration = Duration::from_secs(10);
+
+/// The [`Standing`] of a leader without room for a request.
+const BUSY: &str = "refuses (Busy)";
 
 /// The reason why a request has no answer. A command may have taken effect only after [`Self::Unknown`], and has
 /// done so after [`Self::Answer`].
@@ -160,6 +166,13 @@ impl Failure {
     pub const fn is_unknown(&self) -> bool {
         matches!(self, Self::Unknown(_))
     }
+
+    /// Returns whether this is [`Self::OutOfTime`], and the leader's last answer was that it had no room. After any other
+    /// `OutOfTime` of a command, no leader has answered.
+    #[must_use]
+    pub fn is_busy(&self) -> bool {
+        matches!(self, Self::OutOfTime(Standing(members)) if members.values().any(|said| said == BUSY))
+    }
 }
 
 /// The reason why each member gave no answer, as last known.
@@ -182,6 +195,7 @@ pub struct ClusterClient<E: Env> {
     shared: Arc<ClientState<E>>,
     patience: Duration,
     reading: Reading,
+    fence: Option<Fence>,
 }
 
 impl<E: Env> Clone for ClusterClient<E> {
@@ -195,6 +209,8 @@ struct ClientState<E: Env> {
     bond: Arc<Bond>,
     /// In the order of the route. They are only added to. This lock is taken after that of the route.
     members: Mutex<Vec<Arc<Member<E>>>>,
+    /// The member in this process. It stays here while the route lacks it, as during its join.
+    own: Option<Arc<Member<E>>>,
     route: Mutex<Route>,
     /// Notified when the route has changed.
     rerouted: Notify,
@@ -242,6 +258,7 @@ impl<E: Env> ClusterClient<E> {
         let shared = ClientState {
             env,
             bond,
+            own: members.iter().find(|member| matches!(member.link, Link::Local(..))).cloned(),
             members: Mutex::new(members),
             route: Mutex::new(route),
             rerouted: Notify::new(),
@@ -249,7 +266,7 @@ impl<E: Env> ClusterClient<E> {
             turn: AtomicUsize::new(0),
             tip: Tip::default(),
         };
-        Self { shared: Arc::new(shared), patience: PATIENCE, reading: Reading::default() }
+        Self { shared: Arc::new(shared), patience: PATIENCE, reading: Reading::default(), fence: None }
     }
 
     /// The same client with another time limit. Each request has an answer or fails within this time. Default 10 s.
@@ -283,13 +300,13 @@ impl<E: Env> ClusterClient<E> {
             // The semaphore is never closed.
             let _place = shared.in_time(until, own.places.acquire()).await?;
             loop {
-                let held = shared.number(own, until).await?;
+                let held = shared.number(own, self.fence, until).await?;
                 let Number { session, sequence } = held.number;
                 let request = || {
                     let first_outstanding = lock(&own.window).first_awaited(held.number);
                     Request::Command { session, sequence, first_outstanding, command: command.clone() }
                 };
-                match shared.ask(until, &request, &mut Attempts::new()).await? {
+                match shared.propose(self.fence, until, &request).await? {
                     Verdict::Reopen => lock(&own.window).close(session),
                     Verdict::Done(Reply::Applied { index, output }) => return Ok((index, output)),
                     // No member gives such an answer to a command. The command may have taken effect, so it is not repeated.
@@ -333,13 +350,20 @@ impl<E: Env> ClusterClient<E> {
                 let answer = self.shared.ask(until, &request, earlier).await;
                 match answer {
                     Ok(Verdict::Done(Reply::Answered { applied, output })) => return Ok((applied, output)),
-                    // A query has no effect.
+                    // A query has no effect, so a new errand may tell a refusal that an unanswered attempt has hidden.
+                    Err(Failure::Unknown(_)) if self.shared.env.now() < until && !self.shared.is_nobody_there() => {}
                     Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
                     Err(failure) => return Err(failure),
                     Ok(_) => {}
                 }
             }
         })
+    }
+
+    /// The id of the cluster. A client never turns to another one.
+    #[must_use]
+    pub fn cluster(&self) -> ClusterId {
+        lock(&self.shared.members).first().map(|member| member.options.cluster).unwrap_or_default()
     }
 
     /// The member that answered last, or that is said to lead, if there is one.
@@ -392,23 +416,23 @@ impl<E: Env> ClientState<E> {
     }
 
     /// Takes a number for a command. Opens a session first if there is none.
-    async fn number<'a>(&self, session: &'a Session, until: LocalTime) -> Result<Held<'a>, Failure> {
+    async fn number<'a>(&self, session: &'a Session, fence: Option<Fence>, until: LocalTime) -> Result<Held<'a>, Failure> {
         loop {
             let ended = session.ended.notified();
             let begun = lock(&session.window).begin();
             match begun {
                 Ok(number) => return Ok(Held { session, number }),
                 Err(NoNumber::Full) => self.in_time(until, ended).await?,
-                Err(NoNumber::NoSession) => self.open_session(session, until).await?,
+                Err(NoNumber::NoSession) => self.open_session(session, fence, until).await?,
             }
         }
     }
 
     /// Opens a session for all callers. If the first caller gives up, the next one opens it.
-    async fn open_session(&self, session: &Session, until: LocalTime) -> Result<(), Failure> {
+    async fn open_session(&self, session: &Session, fence: Option<Fence>, until: LocalTime) -> Result<(), Failure> {
         let _opening = self.in_time(until, session.opening.lock()).await?;
         while !lock(&session.window).is_open() {
-            match self.ask(until, &|| Request::Register, &mut Attempts::new()).await {
+            match self.propose(fence, until, &|| Request::Register).await {
                 Ok(Verdict::Done(Reply::Registered { session: id })) => lock(&session.window).open(id),
                 // An unused session counts as no effect.
                 Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
@@ -442,7 +466,8 @@ impl<E: Env> ClientState<E> {
             let now = self.env.now();
             if now >= until {
                 let standing = self.standing();
-                return Err(if errand.is_uncertain() { Failure::Unknown(standing) } else { Failure::OutOfTime(standing) });
+                let is_unknown = errand.is_uncertain() && !mutant!(C02);
+                return Err(if is_unknown { Failure::Unknown(standing) } else { Failure::OutOfTime(standing) });
             }
             let next = lock(&self.route).next(now);
             let at = match next {
@@ -524,6 +549,7 @@ impl<E: Env> ClientState<E> {
             }
             (None, Some(Refused::NotLeader { leader: Some(leader) })) => format!("follows member {leader}"),
             (None, Some(Refused::NotLeader { leader: None })) => "knows no leader".to_owned(),
+            (None, Some(Refused::Busy)) => BUSY.to_owned(),
             (None, Some(refused)) => format!("refuses ({refused:?})"),
             (None, None) => "has not answered in time, or was not asked".to_owned(),
         };

@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 
 use super::errand::Errand;
+use super::member::Link;
 use super::{Attempts, ClientState, ClusterClient, Failure};
 use crate::node::request::{Refused, Reply, Request};
 use crate::server::client::Unanswered;
@@ -50,12 +51,15 @@ impl<E: Env> ClusterClient<E> {
     }
 
     /// Asks any member for the state that it has now, which may be old. Returns the last entry that is in it, too: a later answer with a
-    /// lower index would go back in time.
+    /// lower index would go back in time. The client of a member asks that member first.
     ///
     /// # Errors
-    /// [`Failure::OutOfTime`] if no member answers in time.
+    /// [`Failure::OutOfTime`] if no member answers in time, and [`Failure::NoMember`].
     pub async fn local_query(&self, query: impl Into<Bytes>) -> Result<(LogIndex, Bytes), Failure> {
-        let answer = self.query_members(self.shared.next_turn(), LogIndex(0), query.into(), self.deadline()).await;
+        let is_within = lock(&self.shared.members).first().is_some_and(|first| matches!(first.link, Link::Local(..)));
+        let answer = self
+            .query_members(if is_within { 0 } else { self.shared.next_turn() }, LogIndex(0), query.into(), self.deadline())
+            .await;
         answer.map(|(_, applied, output)| (applied, output))
     }
 
@@ -88,12 +92,17 @@ impl<E: Env> ClusterClient<E> {
                     break;
                 }
             }
-            Err(Failure::OutOfTime(shared.standing()))
+            Err(shared.no_answer())
         })
     }
 }
 
 impl<E: Env> ClientState<E> {
+    /// The failure of a read that no member has answered.
+    pub(super) fn no_answer(&self) -> Failure {
+        if self.is_replaced() { Failure::NoMember(self.standing()) } else { Failure::OutOfTime(self.standing()) }
+    }
+
     /// The turn of the member that gets the next query.
     pub(super) fn next_turn(&self) -> usize {
         self.turn.fetch_add(1, Ordering::Relaxed)

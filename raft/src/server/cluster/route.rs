@@ -103,7 +103,7 @@ impl Route {
                 match reply {
                     // The size of the request and the rights of its sender say nothing about the member.
                     Reply::Refused(Refused::TooLarge | Refused::NotAllowed) => return false,
-                    Reply::Refused(Refused::Unreadable) => return self.hear_leader(at, now),
+                    Reply::Refused(Refused::Unreadable | Refused::NoRoom) => return self.hear_leader(at, now),
                     Reply::Refused(refused) => self.hear_refusal(at, now, *refused),
                     Reply::Unknown => self.dismiss(at, now),
                     _ => return self.hear_leader(at, now),
@@ -144,7 +144,8 @@ impl Route {
             | Refused::MayNotCampaign
             | Refused::NoSnapshot
             | Refused::NotAllowed
-            | Refused::Unreadable => self.dismiss(at, now),
+            | Refused::Unreadable
+            | Refused::NoRoom => self.dismiss(at, now),
         }
     }
 

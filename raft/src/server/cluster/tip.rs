@@ -3,10 +3,11 @@
 //! One task of the client asks one member for the next entry, however many callers wait. So they take no places from other requests,
 //! and a caller that is not polled delays nobody. The task stays with a member as long as that one has news.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use tokio::sync::Notify;
 
 use super::errand::Errand;
 use super::reading::PAUSE_NS;
@@ -26,6 +27,10 @@ pub(super) struct Tip {
     turn: AtomicUsize,
     /// The number of callers that wait, and whether the task runs.
     waiting: Mutex<(usize, bool)>,
+    /// Notified when only strangers answer, as after a restore.
+    deserted: Notify,
+    /// True if only members of other clusters have answered the last search for the members.
+    pub sees_successor: AtomicBool,
 }
 
 /// A caller counts as waiting as long as this value lives.
@@ -43,6 +48,7 @@ impl<E: Env> ClusterClient<E> {
     ///
     /// # Errors
     /// [`Failure::OutOfTime`] at the time limit, also if the cluster is well and nobody has written that entry.
+    /// [`Failure::NoMember`] if another cluster has taken its place.
     pub async fn wait_applied(&self, index: LogIndex) -> Result<LogIndex, Failure> {
         self.wait_applied_until(index, self.deadline()).await
     }
@@ -75,7 +81,11 @@ impl<E: Env> ClusterClient<E> {
                 if !is_running {
                     shared.env.spawn(Arc::clone(shared).follow_tip());
                 }
-                shared.in_time(until, tip.applied.wait_for(index)).await?;
+                tokio::select! {
+                    biased;
+                    reached = shared.in_time(until, tip.applied.wait_for(index)) => reached?,
+                    () = tip.deserted.notified() => return Err(Failure::NoMember(shared.standing())),
+                }
             }
             Ok(tip.applied.index())
         })
@@ -83,6 +93,12 @@ impl<E: Env> ClusterClient<E> {
 }
 
 impl<E: Env> ClientState<E> {
+    /// Returns whether another cluster has taken the place of this one. A restored one may have fewer members.
+    pub(super) fn is_replaced(&self) -> bool {
+        self.is_nobody_there()
+            || self.tip.sees_successor.load(Ordering::Relaxed) && self.present().iter().all(|member| member.trouble().is_some())
+    }
+
     async fn follow_tip(self: Arc<Self>) {
         let is_needed = || {
             let (callers, is_running) = &mut *lock(&self.tip.waiting);
@@ -97,6 +113,9 @@ impl<E: Env> ClientState<E> {
                 // The member may be cut off from the others.
                 _ => {
                     self.tip.turn.store(turn.wrapping_add(1), Ordering::Relaxed);
+                    if self.is_replaced() {
+                        self.tip.deserted.notify_waiters();
+                    }
                     self.env.sleep_until(began.plus_ns(PAUSE_NS)).await;
                 }
             }

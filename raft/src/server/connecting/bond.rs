@@ -40,12 +40,17 @@ impl Bond {
         Self { entrances: (!entrances.is_empty()).then(|| entrances.into()), ..Self::default() }
     }
 
+    /// Returns whether the last handshake of a member had its address. Only handles tell it.
+    pub fn has_told_address(&self, node: NodeId) -> bool {
+        lock(&self.met).get(&node).is_some_and(|(_, address)| address.is_some())
+    }
+
     /// Returns whether a node with the right ids is that member, and no copy of it.
     pub fn admits(&self, node: NodeId, boot: BootNumber, told: &Introduction) -> bool {
         let mut met = lock(&self.met);
         // A member that has moved has started again, too.
         let is_copy = met.get(&node).is_some_and(|(last, address)| boot <= *last && *address != told.address);
-        if is_copy || told.origin.is_some_and(|origin| *self.origin.get_or_init(|| origin) != origin) {
+        if is_copy || told.origin.is_some_and(|origin| *self.origin.get_or_init(|| origin) != origin && !mutant!(F06)) {
             return false;
         }
         met.insert(node, (boot, told.address.clone()));
@@ -69,7 +74,7 @@ pub(in crate::server) fn is_kin(
     let shares_member = is_member(theirs.id) || theirs.members.iter().any(|member| is_member(member.id));
     cluster == theirs.cluster
         && match (origin, theirs.origin) {
-            (Some(ours), Some(theirs)) => ours == theirs,
+            (Some(ours), Some(theirs)) => ours == theirs || mutant!(F06),
             (None, None) => shares_member || cluster.0.checked_ilog10() == Some(DRAWN_DIGITS - 1),
             _ => shares_member,
         }

@@ -133,6 +133,9 @@ async fn survey_name<E: Env>(env: &E, name: &str, question: &Question) -> Vec<Si
     };
     let asked = Vec::from_iter(addresses.iter().map(|address| sample(env, name, address, question)));
     let mut seen = all(asked).await.concat();
+    if mutant!(F02) {
+        seen.truncate(1);
+    }
     // A name such as `localhost` has addresses of both IP versions, and its node may listen at one only.
     let version = |seen: &Sighting| seen.address.parse().ok().map(|at: SocketAddr| at.is_ipv4());
     let in_use = Vec::from_iter(seen.iter().filter(|seen| seen.card.is_ok()).map(version));

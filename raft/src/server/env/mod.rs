@@ -13,9 +13,12 @@ use std::future::Future;
 use std::io;
 use std::ops::Range;
 use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use super::files::PeersPlace;
 use super::network::Role;
 use crate::process::{DiskError, DiskOp, DiskReply};
 use crate::store::log_store::{LogOp, LogReply};
@@ -32,6 +35,11 @@ pub trait Env: Clone + Send + Sync + 'static {
 
     /// The node's monotonic clock.
     fn now(&self) -> LocalTime;
+
+    /// The time since 1970. It only dates a restore. The default is the clock of the operating system.
+    fn wall_time(&self) -> Duration {
+        super::native::wall_time()
+    }
 
     /// Ends when the clock shows at least `at`. Polling it often is cheap. Dropping it cancels the alarm.
     fn sleep_until(&self, at: LocalTime) -> impl Future<Output = ()> + Send + 'static;
@@ -135,6 +143,12 @@ pub trait Env: Clone + Send + Sync + 'static {
         None
     }
 
+    /// A simulator's file `peers`.
+    #[doc(hidden)]
+    fn peers_place(&self) -> Option<Arc<dyn PeersPlace>> {
+        None
+    }
+
     /// Details about this disk for operators, after a node has halted. Must not wait.
     fn about_disk(&self) -> AboutDisk {
         AboutDisk::default()
@@ -153,6 +167,10 @@ pub trait Env: Clone + Send + Sync + 'static {
     fn has_room_for_client(&self, _connection: &Self::Stream) -> bool {
         true
     }
+
+    /// Tells a simulator that the present task calls `apply` with this command.
+    #[doc(hidden)]
+    fn submits(&self, _command: &bytes::Bytes) {}
 
     /// 64 random bits.
     fn entropy(&self) -> u64;

@@ -45,6 +45,8 @@ pub use folder::{Folder, OpenError};
 pub(super) use leaving::{Leaving, wait_for};
 pub(super) use peers::PeersFile;
 #[doc(hidden)]
+pub use peers::PeersPlace;
+#[doc(hidden)]
 pub use place::{Held, Place, ReadOnly};
 pub use real::Files;
 #[doc(hidden)]
@@ -65,11 +67,20 @@ pub trait Disk {
     ///
     /// The errors that [`DiskError`] lists. A failed write may have left a part of its bytes.
     fn execute(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError>;
+
+    /// The free bytes of its volume and all of them, if it can tell. The default cannot.
+    fn room(&self) -> Option<(u64, u64)> {
+        None
+    }
 }
 
 impl<D: Disk + ?Sized> Disk for &mut D {
     fn execute(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError> {
         (**self).execute(op)
+    }
+
+    fn room(&self) -> Option<(u64, u64)> {
+        (**self).room()
     }
 }
 

@@ -1,13 +1,19 @@
 //! The file `peers` in a server's folder: the address of each member, for an operator to read and to edit.
 //!
-//! It says where members are dialled, and never who is a member. It is no promise to anybody, so it is not synced.
+//! It says where members are dialled, and never who is a member. A power loss may bring an older text back, but never a
+//! torn one, which a start would refuse.
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{ErrorKind, Write as _};
+use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
 
 use crate::membership::is_address;
+use crate::server::native::work_thread::WorkThread;
 use crate::status::Status;
 use crate::types::NodeId;
 
@@ -16,10 +22,46 @@ const HEAD: &str = "# One member on each line: its id and its address. If member
 
 type Addresses = BTreeMap<NodeId, String>;
 
+/// The place of the file: a real folder, or a simulator's.
+pub trait PeersPlace: Send + Sync {
+    /// The path for messages.
+    fn path(&self) -> &Path;
+    /// Reads the whole file.
+    fn read(&self) -> io::Result<Vec<u8>>;
+    /// Replaces the file atomically.
+    fn replace(&self, text: String) -> io::Result<()>;
+    /// Begins work that may block on the file.
+    fn begin(&self, work: Box<dyn FnOnce() + Send>);
+}
+
+/// The file has a thread of its own, because the disk may stall.
+struct InFolder(PathBuf, WorkThread);
+
+impl PeersPlace for InFolder {
+    fn path(&self) -> &Path {
+        &self.0
+    }
+
+    fn read(&self) -> io::Result<Vec<u8>> {
+        fs::read(&self.0)
+    }
+
+    fn replace(&self, text: String) -> io::Result<()> {
+        let next = self.0.with_extension("new");
+        let mut file = super::private::create(&next)?;
+        file.write_all(text.as_bytes())?;
+        file.sync_data()?;
+        fs::rename(&next, &self.0)
+    }
+
+    fn begin(&self, work: Box<dyn FnOnce() + Send>) {
+        self.1.begin(&Handle::current, work);
+    }
+}
+
 /// The file, and its content when it was read or written last.
-#[derive(Debug)]
 pub(in crate::server) struct PeersFile {
-    path: PathBuf,
+    place: Arc<dyn PeersPlace>,
     known: Addresses,
     /// The last error, so that it is told once.
     told: Option<String>,
@@ -28,23 +70,33 @@ pub(in crate::server) struct PeersFile {
 impl PeersFile {
     /// Reads the file of a folder, if there is one.
     pub fn open(folder: &Path) -> Result<Self, String> {
-        let path = folder.join("peers");
-        Ok(Self { known: read(&path)?, path, told: None })
+        Self::at(Arc::new(InFolder(folder.join("peers"), WorkThread::default())))
+    }
+
+    pub fn at(place: Arc<dyn PeersPlace>) -> Result<Self, String> {
+        Ok(Self { known: read(&*place)?, place, told: None })
     }
 
     pub fn path(&self) -> &Path {
-        &self.path
+        self.place.path()
     }
 
     pub const fn addresses(&self) -> &Addresses {
         &self.known
     }
 
+    /// Runs [`Self::exchange`] where it may block. The file comes back with the result.
+    pub fn begin_exchange(mut self, status: Status) -> oneshot::Receiver<(Result<Addresses, String>, Self)> {
+        let (done, result) = oneshot::channel();
+        Arc::clone(&self.place).begin(Box::new(move || drop(done.send((self.exchange(&status), self)))));
+        result
+    }
+
     /// Returns the lines that an operator has edited since the last call. If there are none, writes the member's addresses. This blocks.
     ///
     /// # Errors
     /// Once for each mistake in the file, which then stays as it is.
-    pub fn exchange(&mut self, status: &Status) -> Result<Addresses, String> {
+    fn exchange(&mut self, status: &Status) -> Result<Addresses, String> {
         match self.read_or_write(status) {
             Err(why) if self.told.replace(why.clone()).as_ref() == Some(&why) => Ok(Addresses::new()),
             result => result.inspect(|_| self.told = None),
@@ -52,25 +104,23 @@ impl PeersFile {
     }
 
     fn read_or_write(&mut self, status: &Status) -> Result<Addresses, String> {
-        let before = std::mem::replace(&mut self.known, read(&self.path)?);
+        let before = std::mem::replace(&mut self.known, read(&*self.place)?);
         let edited =
             Addresses::from_iter(self.known.clone().into_iter().filter(|(node, address)| before.get(node) != Some(address)));
         let present = Addresses::from_iter(status.members.iter().filter_map(|member| Some((member.id, member.address.clone()?))));
         if edited.is_empty() && present != self.known && status.member(status.id).is_some() {
             let text = String::from_iter(present.iter().map(|(node, address)| format!("{node} {address}\n")));
-            let next = self.path.with_extension("new");
-            let written = super::private::create(&next)
-                .and_then(|mut file| file.write_all([HEAD, &text].concat().as_bytes()))
-                .and_then(|()| fs::rename(&next, &self.path));
-            written.map_err(|error| format!("{}: cannot be written: {error}", self.path.display()))?;
+            let written = self.place.replace([HEAD, &text].concat());
+            written.map_err(|error| format!("{}: cannot be written: {error}", self.path().display()))?;
             self.known = present;
         }
         Ok(edited)
     }
 }
 
-fn read(path: &Path) -> Result<Addresses, String> {
-    match fs::read(path) {
+fn read(place: &dyn PeersPlace) -> Result<Addresses, String> {
+    let path = place.path();
+    match place.read() {
         Ok(bytes) => parse(&decode(&bytes)).map_err(|(line, why)| format!("{}:{line}: {why}", path.display())),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Addresses::new()),
         Err(error) => Err(format!("{}: cannot be read: {error}", path.display())),

@@ -223,7 +223,17 @@ impl ReadOnly {
     }
 }
 
+/// See [`Disk::room`]. Some file systems tell no size.
+pub(super) fn room_of(folder: &Path) -> Option<(u64, u64)> {
+    let volume = rustix::fs::statvfs(folder).ok().filter(|volume| volume.f_blocks > 0)?;
+    Some((volume.f_bavail.saturating_mul(volume.f_frsize), volume.f_blocks.saturating_mul(volume.f_frsize)))
+}
+
 impl Disk for ReadOnly {
+    fn room(&self) -> Option<(u64, u64)> {
+        room_of(&self.log)
+    }
+
     fn execute(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError> {
         self.carry_out(op).map_err(|source| {
             let error = disk_error(op, source.kind());

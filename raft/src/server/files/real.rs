@@ -210,6 +210,10 @@ impl Files {
 }
 
 impl Disk for Files {
+    fn room(&self) -> Option<(u64, u64)> {
+        super::place::room_of(self.folder())
+    }
+
     fn execute(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError> {
         self.carry_out(op).map_err(|source| {
             let error = disk_error(op, source.kind());

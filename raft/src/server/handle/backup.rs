@@ -22,7 +22,7 @@ use crate::server::native::Native;
 use crate::store::Identity;
 use crate::store::revival::{Execute, RevivalError, begin_with_snapshot};
 use crate::store::snapshot::{Records, SnapshotFault, SnapshotHeader, put_record};
-use crate::types::{ClusterId, LogId, LogIndex, NodeId, Peer};
+use crate::types::{BootNumber, ClusterId, LogId, LogIndex, NodeId, Peer};
 
 const MAGIC: &[u8; 8] = b"SQUALLBK";
 
@@ -37,6 +37,8 @@ pub struct Backup<E: Env> {
     /// The bytes before the snapshot, until they are taken.
     head: Option<Bytes>,
     offset: u64,
+    /// True once the first record has named `last`. A disk may return another snapshot, whose checksums are right.
+    has_header: bool,
     /// `None` behind the last record.
     records: Option<Records>,
 }
@@ -57,6 +59,7 @@ impl<E: Env> ClusterClient<E> {
             last: status.snapshot,
             head: Some(head.into()),
             offset: 0,
+            has_header: false,
             records: Some(Records::default()),
         })
     }
@@ -83,6 +86,11 @@ impl<E: Env> Backup<E> {
         records.add(&bytes);
         loop {
             match records.take_record() {
+                Ok(Some(record)) if !self.has_header => match SnapshotHeader::decode(&record) {
+                    Ok(header) if header.last != self.last => return Err(Failure::Refused(Refused::NoSnapshot)),
+                    Err(SnapshotFault::Damaged) => return Err(Failure::Refused(Refused::NoSnapshot)),
+                    _ => self.has_header = true,
+                },
                 Ok(Some(record)) if is_last(&record) => break self.records = None,
                 Ok(Some(_)) => {}
                 Ok(None) if !bytes.is_empty() => break,
@@ -142,9 +150,31 @@ pub fn restore(mut backup: impl Read, Folder { boot, mut files }: Folder) -> Res
     if files.execute(&DiskOp::List) != Ok(DiskReply::Files(Vec::new())) {
         return Err(RestoreFailure::Folder(format!("{}: found files, expected an empty folder", files.folder().display())));
     }
+    let env = Native::without_disk();
+    let restored = restore_into(&mut backup, ClusterId(draw(&env, 15)), draw_id(&env), boot, &mut |op| files.execute(op));
+    restored.map_err(|failure| match failure {
+        RestoreFailure::Folder(why) => RestoreFailure::Folder(
+            files.last_failure().map_or_else(|| format!("{}: {why}", files.folder().display()), ToString::to_string),
+        ),
+        other => other,
+    })
+}
+
+/// Like [`restore`], on any disk and with given ids.
+///
+/// # Errors
+/// See [`RestoreFailure`].
+#[doc(hidden)]
+pub fn restore_into(
+    backup: &mut dyn Read,
+    cluster: ClusterId,
+    node: NodeId,
+    boot: BootNumber,
+    new: &mut Execute<'_>,
+) -> Result<Restored, RestoreFailure> {
     let mut read = || {
         let mut bytes = Vec::new();
-        backup.by_ref().take(READ_BYTES).read_to_end(&mut bytes).map(|_| Bytes::from(bytes))
+        (&mut *backup).take(READ_BYTES).read_to_end(&mut bytes).map(|_| Bytes::from(bytes))
     };
     let first = read().map_err(RestoreFailure::Read)?;
     let mut records = Records::default();
@@ -153,8 +183,6 @@ pub fn restore(mut backup: impl Read, Folder { boot, mut files }: Folder) -> Res
     let (name, header) = (next_record()?, SnapshotHeader::decode(&next_record()?)?);
     let machine = Some(String::from_utf8_lossy(&name).into_owned()).filter(|name| !name.is_empty());
 
-    let env = Native::without_disk();
-    let (cluster, node) = (ClusterId(draw(&env, 15)), draw_id(&env));
     let identity = Identity { cluster, me: Peer { node, ..Peer::default() } };
     // A record has 8 bytes in front of its content.
     let (mut rest, mut unread) = (Some(first.slice(MAGIC.len() + 8 + name.len()..)), None);
@@ -162,7 +190,6 @@ pub fn restore(mut backup: impl Read, Folder { boot, mut files }: Folder) -> Res
         let bytes = rest.take().map_or_else(&mut read, Ok).map_err(|error| unread = Some(error));
         bytes.map(DiskReply::Bytes).or(Err(DiskError::Io))
     };
-    let new = &mut |op: &DiskOp| files.execute(op);
     let written = begin_with_snapshot(&header, identity, boot, &mut old, new)
         .map_err(Some)
         .and_then(|()| machine.iter().try_for_each(|machine| write_record(identity, machine, new)).or(Err(None)));
@@ -170,9 +197,7 @@ pub fn restore(mut backup: impl Read, Folder { boot, mut files }: Folder) -> Res
         (Ok(()), _) => Ok(Restored { cluster, node, index: header.last.index, machine }),
         (_, Some(error)) => Err(RestoreFailure::Read(error)),
         (Err(Some(RevivalError::Snapshot(fault))), None) => Err(fault.into()),
-        (Err(_), None) => Err(RestoreFailure::Folder(
-            files.last_failure().map_or_else(|| format!("{}: cannot be written", files.folder().display()), ToString::to_string),
-        )),
+        (Err(_), None) => Err(RestoreFailure::Folder("cannot be written".to_owned())),
     }
 }
 

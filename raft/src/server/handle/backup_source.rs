@@ -18,6 +18,9 @@ use crate::types::{LogIndex, NodeId};
 /// The time between two looks at a member's progress.
 const LOOK_NS: u64 = 100_000_000;
 
+/// The pause before a state machine of bytes is asked again.
+const REPAIR_NS: u64 = 1_000_000_000;
+
 const NO_SNAPSHOT: Failure = Failure::Refused(Refused::NoSnapshot);
 
 impl<E: Env> ClusterClient<E> {
@@ -38,7 +41,16 @@ impl<E: Env> ClusterClient<E> {
                     unchecked.push(member.id);
                     continue;
                 }
-                match self.snapshot_including(member.id, leader.applied_index).await {
+                if mutant!(C01) && status.snapshot.index > LogIndex(0) {
+                    return Ok(status);
+                }
+                let mut taken = self.snapshot_including(member.id, leader.applied_index).await;
+                // A state machine with files may have come upon damage, which it repairs from the others.
+                if status.version.is_none() && taken.as_ref().err() == Some(&NO_SNAPSHOT) {
+                    self.env().sleep_until(self.env().now().plus_ns(REPAIR_NS)).await;
+                    taken = self.snapshot_including(member.id, leader.applied_index).await;
+                }
+                match taken {
                     Ok(status) => return Ok(status),
                     Err(failure) => {
                         is_in_doubt |= may_be_unreadable(&status, &failure);
@@ -59,7 +71,7 @@ impl<E: Env> ClusterClient<E> {
     /// The members whose state differs from one that most of so many members have.
     async fn outvoted(&self, leader: &Status, members: usize) -> Vec<NodeId> {
         let differing = |status: &Status| Vec::from_iter(status.members.iter().filter_map(|it| it.differs_at.and(Some(it.id))));
-        if differing(leader).is_empty() {
+        if differing(leader).is_empty() || mutant!(U08) {
             return Vec::new();
         }
         let statuses = self.statuses().await.into_iter().filter_map(|(.., status)| status.ok());

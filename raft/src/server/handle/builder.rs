@@ -79,6 +79,7 @@ pub struct Builder<M: Replicated> {
     pub(super) tap: OwnTap<M::Inner>,
     /// A pointer, so that only a crate that calls [`Self::tap`] generates a driver for its state machine.
     pub(super) launcher: MakeLauncher<M::Inner>,
+    pub(super) wrappers: Vec<Box<dyn FnOnce(AnyMachine) -> AnyMachine + Send>>,
     pub(super) parts: Parts,
     pub(super) settings: Settings,
 }
@@ -130,8 +131,8 @@ impl<M: Machine> Raft<M> {
     pub async fn cluster_in_memory(members: usize) -> Result<(MemNetwork, Vec<Self>), BuildError> {
         let (network, mut started) = (MemNetwork::new(), Vec::<Self>::new());
         for number in 1..=members {
-            let mut builder = Self::builder("").in_memory(&network, &format!("node{number}:7000"), MemDisk::new());
-            builder.settings.may_be_expected = false;
+            let builder =
+                Self::builder("").at_new_address(true).in_memory(&network, &format!("node{number}:7000"), MemDisk::new());
             started.push(builder.join(started.first().map(Self::address)).start().await?);
         }
         Ok((network, started))
@@ -183,7 +184,8 @@ impl<M: Replicated> Builder<M> {
             config: Vec::new(),
             limits: Vec::new(),
         };
-        Self { machine, tap: None, launcher: |machine, _| launcher(AnyMachine::new(machine), None), parts, settings }
+        let launcher = |machine, _| launcher(AnyMachine::new(machine), None);
+        Self { machine, tap: None, launcher, wrappers: Vec::new(), parts, settings }
     }
 
     /// The host and port at which members and clients connect. Default: a free port on loopback. Any other host needs TLS, or
@@ -340,6 +342,20 @@ impl<M: Replicated> Builder<M> {
     /// and only at the first start. Members with and without a handle form one cluster, so they can be moved one by one.
     pub fn adopt(mut self, config: &Config, peers: &BTreeMap<NodeId, String>) -> Self {
         self.settings.adopts = Some((config.clone(), peers.clone()));
+        self
+    }
+
+    /// With `true`, no earlier cluster can know the address, so a founder does not wait for its calls.
+    #[doc(hidden)]
+    pub const fn at_new_address(mut self, is_new: bool) -> Self {
+        self.settings.may_be_expected = !is_new;
+        self
+    }
+
+    /// Lets [`Self::start_erased_in`] put another state machine around this one. It must implement [`StateMachine::wrapped`].
+    #[doc(hidden)]
+    pub fn wrap(mut self, wrapper: impl FnOnce(AnyMachine) -> AnyMachine + Send + 'static) -> Self {
+        self.wrappers.push(Box::new(wrapper));
         self
     }
 

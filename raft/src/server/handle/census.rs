@@ -86,7 +86,9 @@ impl<'a> Census<'a> {
         let is_new = |name: &&[Sighting]| name.iter().filter(|seen| !taken.insert(seen.address.clone())).count() == 0;
         let is_silent = |name: &&[Sighting]| name.iter().all(|seen| seen.card.is_err() && !self.is_me(seen));
         let silent = self.seen.chunk_by(|one, other| one.name == other.name).filter(is_silent).filter(is_new).count();
-        self.expected.or(self.is_listed().then(|| self.nodes().len() + silent)).map_or(0, |nodes| nodes / 2 + 1)
+        self.expected
+            .or(self.is_listed().then(|| if mutant!(F14) { self.names() } else { self.nodes().len() + silent }))
+            .map_or(0, |nodes| nodes / 2 + 1)
     }
 
     /// Returns whether this node has reached itself without a proxy between.
@@ -140,10 +142,10 @@ impl<'a> Census<'a> {
             return Err("the list does not reach this node, so it founds no cluster".to_owned());
         }
         match (self.expected, self.seen.iter().find(|seen| self.is_open(seen))) {
-            (Some(expected), _) if nodes.len() < expected => {
+            (Some(expected), _) if nodes.len() < expected && !mutant!(F01) => {
                 Err(format!("found {} of the {expected} nodes that a new cluster needs, {TOGETHER}", nodes.len()))
             }
-            (None, Some(open)) => Err(uncounted(&open.name)),
+            (None, Some(open)) if !mutant!(F01) => Err(uncounted(&open.name)),
             _ if self.silent().next().is_some() => Err(format!("a new cluster needs an answer from the whole list, {TOGETHER}")),
             _ => Ok(digest(nodes.iter().map(ToString::to_string))),
         }
@@ -153,7 +155,7 @@ impl<'a> Census<'a> {
     pub fn founds(self) -> Result<(), String> {
         let ours = self.founders()?;
         for (Sighting { address, .. }, Card { node, told, .. }) in self.others() {
-            match told.founders {
+            match if mutant!(F03) { Some(ours) } else { told.founders } {
                 Some(theirs) if theirs != ours => {
                     return Err(format!("{address}: found a list that reaches other nodes, expected the same `join` on all"));
                 }

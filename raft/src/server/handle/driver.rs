@@ -7,7 +7,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 
 use super::events::{Feeder, Hub};
 use crate::applier::StateMachine;
@@ -21,7 +21,8 @@ use crate::process::Effect;
 use crate::server::compiled::Boxed;
 use crate::server::env::Env;
 use crate::server::limits::Limits;
-use crate::server::requests::answers::ReplyTo;
+use crate::server::requests::answers::{Answer, ReplyTo};
+use crate::server::requests::fence::Fence;
 use crate::server::requests::progress::Progress;
 use crate::server::requests::status::Profile;
 use crate::server::shared_node::SharedNode;
@@ -62,9 +63,10 @@ pub(super) type OwnTap<S> = Option<Box<dyn Tap<S>>>;
 
 /// Each instance of this function is one copy of the driver.
 #[inline(never)]
-pub(super) fn launcher<S: StateMachine + Send + 'static, E: Env>(machine: S, tap: OwnTap<S>) -> Launcher<E> {
+pub(super) fn launcher<S: StateMachine + Send + 'static, E: Env>(machine: S, mut tap: OwnTap<S>) -> Launcher<E> {
     Box::new(|Launch { env, raft, boot, peers, limits, listener, mut profile, hub }| {
         profile.has_slow_queries = !machine.is_quick();
+        tap.iter_mut().for_each(|tap| tap.launched(raft.cluster, raft.me.node, profile.origin));
         let feeder = Box::new(Feeder::new(hub, raft.me.node, tap));
         let config = ServerConfig { node: NodeConfig { raft, machine }, boot, listen: String::new(), peers, limits };
         Box::new(Server::boot(env, config, listener, profile, feeder))
@@ -116,6 +118,16 @@ pub(super) trait AnyNode: Send + Sync {
     /// Shows the tap an observation of the handle's own.
     fn observe(&self, observation: Observation);
     fn halt_because(&self, reason: &'static str, words: String);
+}
+
+impl dyn AnyNode {
+    /// Like [`AnyNode::call`]. A fenced request may wait for long, so it does not keep the node alive.
+    pub(super) fn submit(self: Arc<Self>, request: Request, fence: Option<Fence>) -> Boxed<'static, Reply> {
+        let Some(fence) = fence else { return self.call(request) };
+        let (caller, answer) = oneshot::channel();
+        self.request(request, ReplyTo::Fenced(fence, caller));
+        Box::pin(async { if let Ok(Answer::Reply(reply, _)) = answer.await { reply } else { Reply::Unknown } })
+    }
 }
 
 impl<S: StateMachine + Send + 'static, E: Env> AnyNode for SharedNode<S, E> {

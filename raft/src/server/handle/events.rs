@@ -37,6 +37,7 @@ pub struct Leadership {
     /// The leader of that term, if it knows one.
     pub leader: Option<NodeId>,
     /// True if it is that leader. Another one may have been elected a moment ago, so do not use this as a lock.
+    /// [`Raft::as_leader_of`](super::Raft::as_leader_of) fences the commands of a leader.
     pub is_leader: bool,
 }
 
@@ -279,7 +280,7 @@ impl Hub {
     pub async fn ended(&self) -> Failure {
         loop {
             let changed = self.changed.notified();
-            if lock(&self.state).is_over {
+            if lock(&self.state).is_over || mutant!(C07) && self.view().is_err() {
                 return self.view().err().unwrap_or(Failure::Stopped);
             }
             changed.await;

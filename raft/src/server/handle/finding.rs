@@ -123,6 +123,9 @@ impl<E: Env> Search<'_, E> {
                 None => self.begin(census).await,
             };
             match round {
+                Ok((record, address)) if mutant!(F11) && known.is_some() => {
+                    return Ok(Outcome { voters: 0, record, address, seen });
+                }
                 Ok((record, address)) => {
                     return Ok(Outcome { voters: record.voters.min(census.majority()), record, address, seen });
                 }
@@ -155,6 +158,9 @@ impl<E: Env> Search<'_, E> {
                 troubles(census),
                 self.settings.listen
             ));
+            if mutant!(F08) {
+                return Obstacle::Final(error);
+            }
             // A name may resolve late.
             let has_name = self.settings.list.iter().any(|name| name.parse::<SocketAddr>().is_err());
             if has_name || census.silent().next().is_some() { Obstacle::Passing(error) } else { Obstacle::Final(error) }
@@ -165,7 +171,7 @@ impl<E: Env> Search<'_, E> {
     async fn resume(&self, census: Census<'_>, known: &Known) -> Result<(Record, String), Obstacle> {
         let Known { record, has_peers, is_new_cluster, has_met_copy } = known;
         let mut copies = census.others().filter(|(_, card)| (card.cluster, card.node) == (Some(record.cluster), record.me.node));
-        if let Some((seen, copy)) = copies.find(|(_, copy)| *has_met_copy || !copy.told.yields) {
+        if let Some((seen, copy)) = copies.find(|(_, copy)| *has_met_copy || !copy.told.yields).filter(|_| !mutant!(F05)) {
             // A supervisor starts this node again, also while the other one is down. Only a founder's folder could lead alone then.
             if !has_met_copy && record.is_founder() {
                 record::note_copy(self.env).await.map_err(Obstacle::Final)?;
@@ -179,7 +185,7 @@ impl<E: Env> Search<'_, E> {
             census.others().filter(|(seen, _)| !seen.status().is_ok_and(|it| it.role.is_some() || it.halted.is_some()));
         let mut rivals =
             starting.filter_map(|(seen, card)| Some((&seen.address, card.cluster.filter(|it| *it != record.cluster)?)));
-        if let Some((address, other)) = rivals.next().filter(|_| *is_new_cluster) {
+        if let Some((address, other)) = rivals.next().filter(|_| *is_new_cluster && !mutant!(F09)) {
             return Err(refuse(format!(
                 "{address}: found a node of cluster {other} that starts, expected an empty one, because cluster {} begins with this \
                  folder; restore on one machine only, keep the folders of the others, and start those with new folders",
@@ -207,9 +213,9 @@ impl<E: Env> Search<'_, E> {
         let is_ready = self.no_founding.is_none() && self.check_calls(census).is_ok();
         lock(&self.responder.answer).told.founders = census.founders().ok().filter(|_| is_ready);
         let (calls, has_no_list) = (lock(&self.responder.calls).clone(), census.seen.is_empty());
-        let former = calls
-            .member
-            .filter(|(_, has_same_list)| has_no_list || *has_same_list && census.is_alone() && census.founders().is_ok());
+        let former = calls.member.filter(|(_, has_same_list)| {
+            mutant!(F04) || has_no_list || *has_same_list && census.is_alone() && census.founders().is_ok()
+        });
         let caller = calls.operator.filter(|_| has_no_list || census.is_listed()).or(former.map(|(member, _)| member));
         let mut seen = self.ask(caller.and_then(|caller| caller.address).as_slice(), false).await;
         seen.extend(census.others().map(|(seen, _)| seen.clone()));
@@ -246,7 +252,10 @@ impl<E: Env> Search<'_, E> {
         let client = ClusterClient::of_sightings(self.env, seen).map_err(wait)?;
         // A leader applies no barrier while it encodes its state. The join waits for that.
         let is_busy = answers.iter().any(|(_, status)| status.is_leader() && is_at_work(status));
-        if !is_busy && let Err(failure) = client.within(QUORUM).barrier().await {
+        if !is_busy
+            && !mutant!(F13)
+            && let Err(failure) = client.within(QUORUM).barrier().await
+        {
             return Err(wait(format!(
                 "cluster {} cannot take a member: {failure}; start its other members, or if most of them are lost for ever, run \
                  `squallctl wal revive` on the folder of a survivor",
@@ -264,7 +273,16 @@ impl<E: Env> Search<'_, E> {
         peers.entry(status.id).or_insert_with(|| reached.to_owned());
         let origin = answers.iter().filter(|(_, other)| bond::is_working(other)).find_map(|(_, other)| other.origin);
         let me = Peer { node: self.me(), ..Peer::default() };
-        Ok(Some(Record { cluster: status.cluster, me, machine: self.settings.machine.clone(), first, peers, origin, voters: 0 }))
+        Ok(Some(Record {
+            cluster: status.cluster,
+            me,
+            machine: self.settings.machine.clone(),
+            first,
+            peers,
+            origin,
+            voters: 0,
+            is_restored: false,
+        }))
     }
 
     /// Checks that a member belongs to a cluster that this node may join.

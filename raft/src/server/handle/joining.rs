@@ -7,6 +7,7 @@
 //! Not here: the choice of the members that leave ([`super::succession`]), the search for members that have moved ([`super::upkeep`]).
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use thiserror::Error;
@@ -14,7 +15,7 @@ use thiserror::Error;
 use super::patience::{Patience, is_at_work};
 use super::succession::{Absent, Joiner, Occupant};
 use super::{BuildError, Consistency, Role, Untyped, nanos};
-use crate::membership::{Change, ChangeError};
+use crate::membership::{Change, ChangeError, Configuration};
 use crate::server::cluster::Failure;
 use crate::server::connecting::backoff::Backoff;
 use crate::server::connecting::probe::member_at;
@@ -49,6 +50,8 @@ enum Wait {
     NotAdded,
     #[error("it does not catch up; the members must be able to reach its address")]
     Behind,
+    #[error("its disk has no room for the state of the members")]
+    NoRoom,
     #[error("{} {} is silent; this node takes its place unless it returns soon", .0.kind, .0.id)]
     Silent(Absent),
     #[error("{0} has the address of this node, and still answers")]
@@ -78,6 +81,8 @@ struct Seen {
     /// A term, and a time at which its leader had answered and this node had caught up. Only later contacts prove that a member lives,
     /// because a machine may have been stopped a moment ago, and a new leader counts everybody as heard.
     caught_up: Option<(Term, LocalTime)>,
+    /// The furthest that a leader has got with a snapshot for this node. It reads all of its state before it sends a byte.
+    prepared_bytes: Option<u64>,
 }
 
 impl<E: Env> Untyped<E> {
@@ -93,12 +98,12 @@ impl<E: Env> Untyped<E> {
                 Err(Wait::Failed(Failure::Halted(halted))) => return Err(BuildError::Halted(halted)),
                 Err(Wait::Failed(Failure::Removed)) => return Err(BuildError::Removed),
                 Err(Wait::Failed(refused @ Failure::Refused(_))) => return Err(BuildError::Join(refused.to_string())),
-                Err(why) => hasty.examine(why).await,
+                Err(why) => hasty.examine(why, &mut seen).await,
             };
             let (status, now) = (self.inner.status(), env.now());
             // A node that has caught up makes no progress by following the writes of clients.
             if matches!(why, Wait::Behind | Wait::NotAdded) {
-                patience.reach(now, (status.applied_index, status.snapshot_bytes_done));
+                patience.reach(now, (status.applied_index, status.snapshot_bytes_done, seen.prepared_bytes));
             }
             if is_worth_waiting {
                 patience.work(now);
@@ -116,12 +121,19 @@ impl<E: Env> Untyped<E> {
     }
 
     /// Finds the cause of a wait, and whether that is work which ends by itself.
-    async fn examine(&self, why: Wait) -> (Wait, bool) {
+    async fn examine(&self, why: Wait, seen: &mut Seen) -> (Wait, bool) {
         match why {
             Wait::Silent(_) => (why, true),
             Wait::Behind => {
+                let own = self.inner.status();
+                let leader = if own.term > Term(0) { self.client.presumed_leader().await } else { None };
+                let prepared = leader.filter(|it| own.last_index.next() < it.first_index).and_then(|it| it.snapshot_bytes_done);
+                seen.prepared_bytes = seen.prepared_bytes.max(prepared);
+                if self.inner.running().is_ok_and(|shared| shared.profile().lacks_room.load(Ordering::Relaxed)) {
+                    return (Wait::NoRoom, false);
+                }
                 let is_away = self.inner.running().is_ok_and(|shared| shared.is_machine_away());
-                (why, is_away || is_at_work(&self.inner.status()))
+                (why, is_away || is_at_work(&own) || prepared.is_some())
             }
             // A leader applies nothing while it encodes its state.
             Wait::Failed(failure @ (Failure::OutOfTime(_) | Failure::Unknown(_) | Failure::NoMember(_))) => {
@@ -168,10 +180,10 @@ impl<E: Env> Untyped<E> {
         if members.is_joint() {
             return Err(Failure::Change(ChangeError::UnderWay).into());
         }
-        let (leader, absent) = self.find_absent(join, seen).await?;
+        let (leader, absent) = self.find_absent(join, &members, seen).await?;
         let gets_vote = join.role == Role::Voter && !members.is_voter(me);
         let is_missed = |member: &Absent| member.kind != Kind::Learner && member.silent_for >= join.silence;
-        let has_full_list = gets_vote && absent.iter().any(is_missed) && self.is_full(join.list, &leader).await;
+        let has_full_list = gets_vote && absent.iter().any(is_missed) && self.is_full(join.list, &leader, &absent).await;
         let leaving = Joiner { gets_vote, has_full_list, silence: join.silence }.succeeds(&absent).map_err(Wait::Silent)?;
         if !gets_vote && leaving.is_empty() && members.address(me) == Some(&self.inner.address) {
             return Ok(());
@@ -187,12 +199,13 @@ impl<E: Env> Untyped<E> {
     }
 
     /// The status of the leader, and the other members that it misses.
-    async fn find_absent(&self, join: Join<'_>, seen: &mut Seen) -> Result<(Status, Vec<Absent>), Wait> {
+    async fn find_absent(&self, join: Join<'_>, logged: &Configuration, seen: &mut Seen) -> Result<(Status, Vec<Absent>), Wait> {
         let (env, asked_at) = (&self.inner.env, self.inner.env.now());
         let leader = self.client.status_of_leader(self.client.deadline()).await?;
         seen.caught_up.take_if(|(term, _)| *term != leader.term);
         let (_, since) = *seen.caught_up.get_or_insert((leader.term, env.now()));
-        let recently = Duration::from_nanos(asked_at.0.saturating_sub(since.0)).min(join.silence);
+        // The leader measures the silence, and its clock may be slower.
+        let recently = Duration::from_nanos(asked_at.0.saturating_sub(since.0) / 2).min(join.silence);
         let mut absent = Vec::new();
         for member in leader.members.iter().filter(|member| member.id != self.inner.id) {
             let is_here = member.address.as_deref() == Some(&self.inner.address);
@@ -207,6 +220,10 @@ impl<E: Env> Untyped<E> {
                 Some(address) if silent_for >= join.silence => match member_at(env, address, Some(leader.cluster)).await {
                     Ok(found) if found.id == self.inner.id => Occupant::Joiner,
                     Ok(found) if found.id == member.id && found.halted.is_none() => Occupant::Itself,
+                    // The leader may have an older address from its file `peers`. Nothing else would remove this learner.
+                    _ if member.kind == Kind::Learner && logged.address(member.id) == Some(&self.inner.address) => {
+                        Occupant::Joiner
+                    }
                     _ => Occupant::Neither,
                 },
                 _ => Occupant::Neither,
@@ -217,10 +234,15 @@ impl<E: Env> Untyped<E> {
     }
 
     /// See [`Joiner::has_full_list`]. A name with several addresses counts once, because it may omit a member that restarts.
-    async fn is_full(&self, list: &[String], leader: &Status) -> bool {
+    async fn is_full(&self, list: &[String], leader: &Status, absent: &[Absent]) -> bool {
         let mut found = BTreeSet::new();
         for address in list {
             let Ok(status) = member_at(&self.inner.env, address, Some(leader.cluster)).await else { return false };
+            // A voter that has just returned would fill the list, and lose its place for that reason.
+            let was_missed = |member: &Absent| member.id == status.id && member.at_its_address == Occupant::Neither;
+            if status.halted.is_none() && absent.iter().any(was_missed) {
+                return false;
+            }
             found.insert(status.id);
         }
         found.len() >= voters_among(&leader.members)

@@ -2,13 +2,16 @@
 //!
 //! Not here: the adapter that turns a [`Machine`] into a state machine of bytes ([`super::typed`]).
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::Raft;
+use super::Space;
 use super::survey::Surveyed;
-use crate::applier::{Applying, StateMachine};
+use crate::applier::{Applying, Epoch, StateMachine};
 use crate::server::cluster::Failure;
 use crate::server::env::Env;
 
@@ -63,6 +66,14 @@ pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
         Err("`Machine::merge` is not implemented".to_owned())
     }
 
+    /// The command by which the state learns that its cluster was restored or revived. Clients may know a later state then, so
+    /// counters should jump. The first member applies it before it serves any client. If that start is interrupted, the next one
+    /// does so again. The default is no command.
+    fn after_restore(epoch: &Epoch) -> Option<Self::Command> {
+        let _ = epoch;
+        None
+    }
+
     /// Work that each member does beside the state machine, such as a command when a time has passed. It begins after the start and
     /// is dropped when the member ends. Its handle does not keep the member running. [`Raft::env`] has its clock.
     /// After a panic it begins again, with a growing pause, and the status names the panic.
@@ -112,6 +123,16 @@ pub trait Replicated: Sized + 'static {
     /// The reason why a [`Machine`] cannot read a command that it has encoded.
     #[doc(hidden)]
     fn why_unreadable(_command: &[u8]) -> Option<String> {
+        None
+    }
+
+    /// Undoes [`Self::encode`], so that a simulator can show and check any command. The default cannot.
+    fn command(_bytes: &[u8]) -> Option<Self::Command> {
+        None
+    }
+
+    /// The room on a disk of the state machine's own. By default, nothing is refused for lack of it.
+    fn space(_inner: &Self::Inner) -> Option<Arc<dyn Space>> {
         None
     }
 

@@ -14,6 +14,7 @@ mod builder;
 mod census;
 mod driver;
 mod encoding;
+mod epoch;
 mod events;
 mod finding;
 mod health;
@@ -38,10 +39,12 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-#[doc(hidden)]
-pub use self::backup::revive_record;
 pub use self::backup::{Backup, RestoreFailure, Restored, restore};
+#[doc(hidden)]
+pub use self::backup::{restore_into, revive_record};
 pub use self::builder::{BuildError, Builder};
+#[doc(hidden)]
+pub use self::encoding::sorting::{is_hashed, sort_hashed};
 pub use self::events::{Event, Leadership, Leaderships, Observer, Overflow};
 pub use self::machine::{Machine, Raw, Replicated};
 pub use self::reading::Consistency;
@@ -49,11 +52,12 @@ use self::untyped::{Inner, Untyped};
 use super::cluster::{ClusterClient, Failure, Snapshot, Who};
 use super::env::Env;
 use super::network::Standard;
+pub use super::requests::space::Space;
 use super::stats::Stats;
 use crate::membership::Change;
 use crate::node::request::Refused;
-use crate::status::{Member, Status};
-use crate::types::{LogIndex, NodeId};
+use crate::status::{Member, ProblemKind, Status};
+use crate::types::{LogIndex, NodeId, Term};
 
 /// A handle on one member of a cluster. Clones are cheap. The member stops at once when the last one is dropped;
 /// [`Self::shutdown`] stops it gracefully.
@@ -103,6 +107,30 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     #[must_use]
     pub fn within(&self, limit: Duration) -> Self {
         self.untyped.within(limit).typed()
+    }
+
+    /// The same member, whose commands only it may append, and only while it leads this term. So a decision of a deposed leader
+    /// never takes effect behind a command of its successor. [`Self::leadership`] tells the term.
+    ///
+    /// Otherwise a command fails with [`Refused::NotLeader`], and has no effect. One that is under way when the leadership ends fails
+    /// with [`Failure::Unknown`]: if it takes effect, its entry has this term. The same holds for commands through [`Self::client`].
+    /// Reads, barriers and the calls of operators are not fenced.
+    #[must_use]
+    pub fn as_leader_of(&self, term: Term) -> Self {
+        self.untyped.fenced(Some(term)).typed()
+    }
+
+    /// Like [`Self::as_leader_of`], for any term that this member leads. A handle that has a term keeps it.
+    #[must_use]
+    pub fn without_forwarding(&self) -> Self {
+        self.untyped.fenced(None).typed()
+    }
+
+    /// The same member with other types, so that a simulator needs only one type of handle. The caller vouches for them.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn retyped<N: Replicated>(self) -> Raft<N, E> {
+        self.untyped.typed()
     }
 
     /// Has a command carried out exactly once, whichever member leads.
@@ -169,6 +197,12 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     #[must_use]
     pub fn status(&self) -> Status {
         self.untyped.inner.status()
+    }
+
+    /// Shows a problem of the state machine in this member's status, its log and its metrics. `None` ends it. The handle itself
+    /// sets each kind but [`ProblemKind::Space`], [`ProblemKind::Damage`] and [`ProblemKind::Other`].
+    pub fn report(&self, kind: ProblemKind, text: Option<String>) {
+        health::note(&self.untyped.inner, kind, text);
     }
 
     /// The counters of its connections since the start.
@@ -254,7 +288,8 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         self.client()?.campaign(self.id()).await
     }
 
-    /// Lets this member take a snapshot: [`ClusterClient::snapshot`].
+    /// Lets this member take a snapshot: [`ClusterClient::snapshot`]. It has the commands that this member has applied. A follower
+    /// may apply a command after its answer, so call [`Self::wait_applied`] first if the snapshot must have that command.
     pub async fn snapshot(&self) -> Result<Snapshot, Failure> {
         self.client()?.snapshot(self.id()).await
     }
@@ -268,6 +303,7 @@ impl<E: Env> ClusterClient<E> {
     /// As [`Raft::apply`]. A cluster of another state machine, or of an older version, refuses the command.
     pub async fn apply<M: Replicated>(&self, command: M::Command) -> Result<Done<M::Answer>, Failure> {
         let command = M::encode(command)?;
+        self.env().submits(&command);
         let (index, answer) = self.command_at(command.clone()).await.map_err(|failure| match failure {
             Failure::Refused(Refused::Unreadable) => M::why_unreadable(&command).map_or(failure, Failure::Invalid),
             other => other,

@@ -79,7 +79,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
 
 impl<E: Env> Untyped<E> {
     #[inline(never)]
-    fn read(&self, consistency: Consistency, mut read: Read) -> Boxed<'_, Result<Value, Failure>> {
+    pub fn read(&self, consistency: Consistency, mut read: Read) -> Boxed<'_, Result<Value, Failure>> {
         let work = async move {
             self.catch_up(consistency).await?;
             loop {
@@ -112,10 +112,10 @@ impl<E: Env> Untyped<E> {
 
     #[inline(never)]
     fn barrier(&self) -> Boxed<'_, Result<(), Failure>> {
-        Box::pin(async {
+        Box::pin(self.in_time(async {
             self.client()?.barrier().await?;
-            self.in_time(self.catch_up(Consistency::Linearizable)).await
-        })
+            self.catch_up(Consistency::Linearizable).await
+        }))
     }
 
     #[inline(never)]
@@ -129,6 +129,7 @@ impl<E: Env> Untyped<E> {
             let request = match consistency {
                 Consistency::Local => return self.inner.hub.until(|view| view.is_running.then_some(())).await,
                 Consistency::AtLeast(index) => return self.inner.hub.until(|view| (view.applied >= index).then_some(())).await,
+                Consistency::Lease if mutant!(C03) && self.inner.hub.view()?.leadership.is_leader => return Ok(()),
                 Consistency::Lease if self.inner.hub.view()?.leadership.is_leader => Request::LeaseQuery { query: Bytes::new() },
                 Consistency::Lease | Consistency::Linearizable => Request::FollowerQuery { query: Bytes::new() },
             };

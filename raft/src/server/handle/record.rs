@@ -46,6 +46,8 @@ pub(super) struct Record {
     pub origin: Option<u64>,
     /// The voters that a start waits for until the member has joined.
     pub voters: usize,
+    /// True if the folder was restored or revived. It is set at the first start, together with the origin.
+    pub is_restored: bool,
 }
 
 /// The content of a folder at a start.
@@ -64,7 +66,16 @@ impl Record {
     /// The record of a member that is alone in its cluster.
     pub fn of_founder(cluster: ClusterId, node: NodeId, machine: String) -> Self {
         let first = Configuration::of_voters([node]).expect("one voter");
-        Self { cluster, me: Peer { node, ..Peer::default() }, machine, first, peers: BTreeMap::new(), origin: None, voters: 0 }
+        Self {
+            cluster,
+            me: Peer { node, ..Peer::default() },
+            machine,
+            first,
+            peers: BTreeMap::new(),
+            origin: None,
+            voters: 0,
+            is_restored: false,
+        }
     }
 
     /// Returns whether the cluster has begun with this member alone.
@@ -82,7 +93,7 @@ impl Record {
             .text(&self.machine);
         to.list(&Vec::from_iter(&self.peers), |to, (node, address)| to.number(node.0).text(address));
         to.optional(self.origin, |to, origin| _ = to.number(origin));
-        to.number(self.voters as u64);
+        to.number(self.voters as u64).number(self.is_restored.into());
         let fields = to.into_bytes();
         let bytes = [&MAGIC[..], &crc32c(&fields).to_le_bytes(), &fields].concat().into();
         [
@@ -113,6 +124,7 @@ impl Record {
             // A record of 37f09a7 ends here.
             origin: from.optional(Reader::number).flatten(),
             voters: from.number().unwrap_or(0).try_into().ok()?,
+            is_restored: from.number() == Some(1),
         })
     }
 
@@ -181,9 +193,10 @@ pub(super) async fn open<E: Env>(env: &E) -> Result<Content, BuildError> {
     if len_of(JOINED).is_none() {
         execute(env, DiskOp::Create { file: JOINED.into() }).await?;
     }
-    if !content.was_used {
-        // The start that wrote the record may have ended before its name was durable.
-        execute(env, DiskOp::SyncDir).await?;
+    if let Some(record) = content.record.as_ref().filter(|_| !content.was_used) {
+        // The start that wrote the record may have failed to sync its names, and then no later sync makes them durable.
+        execute(env, DiskOp::Remove { file: JOINED.into() }).await?;
+        record.write(env).await?;
     }
     Ok(content)
 }

@@ -59,7 +59,7 @@ impl<M: Replicated> Builder<M> {
     /// # Errors
     /// See [`BuildError`].
     pub async fn start(self) -> Result<Raft<M>, BuildError> {
-        let Self { machine, tap, launcher, parts, mut settings } = self;
+        let Self { machine, tap, launcher, parts, mut settings, .. } = self;
         let (env, boot, file) = parts.open(&mut settings).await?;
         start(env, boot, settings, file, Hooks::of::<M>(&machine), launcher(machine, tap)).await.map(Untyped::typed)
     }
@@ -84,10 +84,12 @@ impl<M: Replicated> Builder<M> {
         boot: BootNumber,
         tap: Box<dyn Tap<AnyMachine>>,
     ) -> Result<Raft<M, E>, BuildError> {
-        let Self { machine, settings, .. } = self;
+        let Self { machine, settings, wrappers, .. } = self;
         settings.check()?;
         let hooks = Hooks::of::<M>(&machine);
-        start(env, boot, settings, None, hooks, launcher(AnyMachine::new(machine), Some(tap))).await.map(Untyped::typed)
+        let machine = wrappers.into_iter().fold(AnyMachine::new(machine), |machine, wrap| wrap(machine));
+        let file = env.peers_place().map(PeersFile::at).transpose().map_err(BuildError::Folder)?;
+        start(env, boot, settings, file, hooks, launcher(machine, Some(tap))).await.map(Untyped::typed)
     }
 }
 
@@ -160,7 +162,7 @@ fn check_finished(folder: &Path) -> Result<(), BuildError> {
 impl Settings {
     /// Returns whether the node may found a cluster.
     pub(super) fn founds(&self) -> bool {
-        self.may_found && self.role == Role::Voter
+        (self.may_found || mutant!(F10)) && self.role == Role::Voter
     }
 
     /// Finds the mistakes that need no folder and no network.
@@ -230,6 +232,7 @@ impl Settings {
                     peers: peers.clone(),
                     origin: None,
                     voters: 0,
+                    is_restored: false,
                 }
             }
             (None, None) => {
@@ -273,7 +276,7 @@ async fn prepare<E: Env>(
     let known = known.map(|record| Known {
         has_peers: !record.peers.is_empty() || file.is_some_and(|file| file.addresses().len() > 1),
         is_new_cluster: record.is_founder() && !content.has_joined,
-        has_met_copy: content.has_met_copy,
+        has_met_copy: content.has_met_copy && !mutant!(F15),
         record,
     });
     let (_, limits) = settings.for_engine(&Record::of_founder(ClusterId(1), node, String::new()), false);
@@ -299,7 +302,7 @@ async fn prepare<E: Env>(
         // Each copy of a restored folder draws another origin here.
         let draws = record.is_founder() && record.origin.is_none() && !content.was_used;
         if draws {
-            record.origin = Some(draw(env, DRAWN_DIGITS));
+            (record.origin, record.is_restored) = (Some(draw(env, DRAWN_DIGITS)), known.is_some());
         }
         if known.is_none() {
             crate::server::env::tasks::lock(&responder.answer).cluster = Some(record.cluster);
@@ -352,6 +355,8 @@ fn start<E: Env>(
             list: told.list,
             start: told.start,
             gate: Some(survey::gate(&hooks, env.clone())),
+            space: hooks.space.clone(),
+            awaits_epoch: Arc::new(AtomicBool::new(record.is_restored && !content.has_joined)),
             snapshots_in_proportion: !settings.has_own_schedule
                 && (raft.snapshots.entries, raft.snapshots.bytes) == SNAPSHOT_AFTER,
             ..Profile::default()
@@ -411,9 +416,11 @@ async fn take_part<E: Env>(raft: &Untyped<E>, seen: &[Sighting], join: Join<'_>)
     rivals::members_among(&status, seen).for_each(|(node, address)| raft.inner.hear_address(node, address));
     survey::begin(Arc::clone(&raft.inner)).await;
     if !raft.inner.has_joined() {
+        raft.begin_epoch(join.within_ns).await?;
         raft.join(join).await?;
         record::note_joined(&raft.inner.env).await?;
         raft.inner.has_joined.store(true, Ordering::Release);
+        raft.client.follow(&raft.inner.status());
     }
     raft.inner.env.spawn(health::tend(Untyped { _owner: None, ..raft.clone() }));
     Ok(())
@@ -421,5 +428,5 @@ async fn take_part<E: Env>(raft: &Untyped<E>, seen: &[Sighting], join: Join<'_>)
 
 /// A client that reaches its own member by a call. It must not keep the state machine from being dropped at a shutdown.
 fn own_client<E: Env>(env: E, options: Options, shared: Weak<dyn AnyNode>) -> ClusterClient<E> {
-    ClusterClient::within_member(env, options, Box::new(move |request| Some(shared.upgrade()?.call(request))))
+    ClusterClient::within_member(env, options, Box::new(move |request, fence| Some(shared.upgrade()?.submit(request, fence))))
 }

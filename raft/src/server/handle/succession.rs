@@ -69,8 +69,9 @@ impl Joiner {
         let voters = || voters.iter().copied();
         let enough = if self.has_full_list { self.silence.saturating_mul(2) } else { self.grace() };
         let former = voters().find(|voter| voter.at_its_address == Occupant::Joiner);
-        let gone =
-            voters().filter(|voter| voter.is_gone_for(enough)).max_by_key(|voter| (voter.kind == Kind::Voter, voter.silent_for));
+        let gone = voters()
+            .filter(|voter| voter.is_gone_for(enough) && !mutant!(J01))
+            .max_by_key(|voter| (voter.kind == Kind::Voter, voter.silent_for));
         match (former.or(gone), voters().find(|voter| voter.silent_for < self.grace())) {
             (None, Some(undecided)) => Err(*undecided),
             (found, _) => Ok(found),

@@ -8,23 +8,27 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
+use bytes::Bytes;
+
+use super::Space;
 use super::driver::{AnyNode, AnyServer, downcast};
 use super::events::{Ending, Hub};
 use super::survey::{Board, Surveyed};
 use super::{Raft, Replicated};
+use crate::applier::{Epoch, StateMachine as _};
 use crate::server::cluster::{ClusterClient, Failure, Standing};
 use crate::server::compiled::Boxed;
 use crate::server::env::tasks::lock;
 use crate::server::env::{Env, Task as _};
 use crate::server::stats::Stats;
 use crate::status::Status;
-use crate::types::{LogIndex, NodeId};
+use crate::types::{LogIndex, NodeId, Term};
 
 /// The content of a [`Raft`], whose methods of the same names have the docs.
 #[derive(Clone)]
 pub(super) struct Untyped<E: Env> {
     pub inner: Arc<Inner<E>>,
-    /// The member's client, with this handle's time limit.
+    /// The member's client, with this handle's time limit and fence.
     pub client: ClusterClient<E>,
     /// `None` in the handle of [`Replicated::tend`]. The lock only makes it `Sync`.
     pub _owner: Option<Arc<Mutex<Owner<E>>>>,
@@ -38,6 +42,8 @@ pub(super) struct Hooks<E: Env> {
     /// Decodes the state if it comes from a snapshot. Returns false if the state machine has failed.
     pub has_state: fn(&dyn Any) -> bool,
     pub surveyed: fn(&dyn Any) -> Option<&dyn Surveyed>,
+    pub after_restore: fn(&dyn Any, &Epoch) -> Option<Bytes>,
+    pub space: Option<Arc<dyn Space>>,
     pub tend: fn(Untyped<E>) -> Boxed<'static, ()>,
 }
 
@@ -49,6 +55,8 @@ impl<E: Env> Hooks<E> {
             can_read: M::can_read,
             has_state: |machine| downcast(machine).and_then(M::state).is_some(),
             surveyed: |machine| M::surveyed(downcast(machine)?),
+            after_restore: |machine, epoch| downcast::<M::Inner>(machine)?.after_restore(epoch),
+            space: M::space(machine),
             tend: |raft| Box::pin(M::tend(raft.typed())),
         }
     }
@@ -97,6 +105,10 @@ impl<E: Env> Untyped<E> {
 
     pub fn within(&self, limit: Duration) -> Self {
         Self { client: self.client.within(limit), ..self.clone() }
+    }
+
+    pub fn fenced(&self, term: Option<Term>) -> Self {
+        Self { client: self.client.fenced(term), ..self.clone() }
     }
 
     pub fn client(&self) -> Result<&ClusterClient<E>, Failure> {

@@ -12,12 +12,11 @@ use std::time::Duration;
 use super::{Inner, nanos};
 use crate::membership::Change;
 use crate::node::request::Request;
-use crate::server::cluster::Failure;
+use crate::server::cluster::{ClusterClient, Failure};
 use crate::server::connecting::bond::are_kin;
-use crate::server::connecting::probe::{self, Question};
+use crate::server::connecting::probe::{self, Question, Sighting};
 use crate::server::env::Env;
 use crate::server::files::PeersFile;
-use crate::server::native::work_thread::WorkThread;
 use crate::status::{Breaker, Status};
 use crate::types::NodeId;
 
@@ -90,13 +89,20 @@ impl Upkeep {
                 continue;
             }
             inner.ask_about_removal(theirs, address).await;
+            // A member may have connected during the questions. It has told its address then, and this answer may be older.
+            let own = &inner.status();
             for (member, address) in working_addresses(theirs, address).filter(|(id, _)| *id != own.id && !reaches(own, *id)) {
                 inner.hear_address(member, address);
             }
             // The log of a node that is no member does not lead its client to the leader.
-            if !inner.has_joined() || own.is_removed {
+            if !inner.has_joined() && !mutant!(J02) || own.is_removed {
                 working_addresses(theirs, address).for_each(|(member, address)| inner.client.know(member, address));
             }
+        }
+        let has_new_leader = |theirs: &Status| are_kin(own, theirs) && theirs.leader.is_some_and(|id| own.member(id).is_none());
+        if let Some(peer) = seen.iter().find(|seen| inner.has_joined() && seen.status().is_ok_and(has_new_leader)) {
+            // The next round tries again.
+            drop(tell_address(inner, peer).await);
         }
     }
 
@@ -113,12 +119,23 @@ impl Upkeep {
     }
 }
 
-/// Keeps the file `peers` up to date, and takes over an operator's edits. It has its own thread, because the disk may stall.
+/// Gives this member's address to the leader of a peer, if that leader looks for it elsewhere. The member's log lacks that leader, so
+/// no handshake would tell it.
+async fn tell_address<E: Env>(inner: &Inner<E>, peer: &Sighting) -> Result<(), Failure> {
+    let client = ClusterClient::of_sightings(&inner.env, std::slice::from_ref(peer)).map_err(Failure::Address)?;
+    let client = client.within(Duration::from_nanos(SILENCE_NS));
+    let leader = client.status_of_leader(client.deadline()).await?;
+    if !reaches(&leader, inner.id) && leader.member(inner.id).is_some_and(|me| me.address.as_ref() != Some(&inner.address)) {
+        client.change(Change::default().at(inner.id, &inner.address)).await?;
+    }
+    Ok(())
+}
+
+/// Keeps the file `peers` up to date, and takes over an operator's edits.
 async fn keep_file<E: Env>(inner: &Inner<E>, file: Option<PeersFile>) {
-    let (Some(mut file), thread) = (file, WorkThread::default()) else { return };
+    let Some(mut file) = file else { return };
     while inner.hub.until(|view| view.is_running.then_some(())).await.is_ok() {
-        let status = inner.status();
-        let Some((edited, back)) = thread.run(move || (file.exchange(&status), file)).await else { return };
+        let Ok((edited, back)) = file.begin_exchange(inner.status()).await else { return };
         match edited {
             Ok(edited) => edited.iter().for_each(|(node, address)| inner.hear_address(*node, address)),
             Err(why) => tracing::warn!(target: "squall", node = inner.id.0, "{why}"),

@@ -259,6 +259,12 @@ impl Env for Native {
     }
 }
 
+/// See [`Env::wall_time`].
+#[expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "simulations have their own Env")]
+pub(super) fn wall_time() -> Duration {
+    std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default()
+}
+
 async fn connect(at: SocketAddr) -> io::Result<TcpStream> {
     let stream = socket_for(at)?.connect(at).await?;
     stream.set_nodelay(true)?;

@@ -20,6 +20,7 @@ use tokio::io::{AsyncWrite, AsyncWriteExt as _};
 use tokio::sync::mpsc::{self, OwnedPermit};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot};
 
+use super::fence::Fence;
 use crate::applier::StateMachine;
 use crate::node::request::{Refused, Reply};
 use crate::process::RequestId;
@@ -47,6 +48,8 @@ pub(in crate::server) enum ReplyTo {
     Session(u64, OwnedPermit<Numbered>, Arc<Semaphore>),
     /// A caller in this process.
     Caller(oneshot::Sender<Answer>),
+    /// A caller in this process whose request only this member may append.
+    Fenced(Fence, oneshot::Sender<Answer>),
 }
 
 impl ReplyTo {
@@ -54,7 +57,7 @@ impl ReplyTo {
     pub(in crate::server) fn tell(self, reply: Reply, room: &Room, counters: &Counters) {
         let answer = match &self {
             Self::Session(_, _, share) => room.admit(reply, share, counters),
-            Self::Caller(_) => Answer::Reply(reply, None),
+            Self::Caller(_) | Self::Fenced(..) => Answer::Reply(reply, None),
         };
         self.send(answer);
     }
@@ -65,7 +68,7 @@ impl ReplyTo {
                 place.send((id, answer));
             }
             // A caller that has gone needs no answer.
-            Self::Caller(caller) => drop(caller.send(answer)),
+            Self::Caller(caller) | Self::Fenced(_, caller) => drop(caller.send(answer)),
         }
     }
 }

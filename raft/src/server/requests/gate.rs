@@ -5,11 +5,13 @@
 
 use std::fmt;
 use std::panic::{AssertUnwindSafe, RefUnwindSafe, catch_unwind};
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 use tokio::sync::mpsc;
 
 use super::answers::{Answer, ReplyTo};
+use super::space;
 use super::status::NO_SESSION;
 use super::waiting::Asked;
 use crate::applier::StateMachine;
@@ -38,6 +40,8 @@ pub(in crate::server) enum Passage {
     TooNew,
     /// The members have changed, and were not asked since.
     Undecided,
+    /// The state machine has no room for it.
+    NoRoom,
 }
 
 /// Slow work that must be done before a snapshot is written.
@@ -90,12 +94,16 @@ impl Gate for fn(&[u8]) -> bool {
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Returns a request that may go to the node. Any other one is refused, or held back for a moment.
     pub(super) fn pass_gate(&self, request: Request, reply_to: ReplyTo) -> Option<Asked> {
+        if self.profile.awaits_epoch.load(Ordering::Acquire) && matches!(reply_to, ReplyTo::Session(..)) {
+            reply_to.send(Answer::Reply(Reply::Refused(Refused::NotReady), None));
+            return None;
+        }
         let passage = self.passage(&request);
         if passage == Passage::Open {
             return Some((request, reply_to));
         }
         let refused = self.refusal(&request, passage);
-        if passage == Passage::Unreadable || matches!(refused, Refused::NotLeader { .. }) {
+        if matches!(passage, Passage::Unreadable | Passage::NoRoom) || matches!(refused, Refused::NotLeader { .. }) {
             reply_to.send(Answer::Reply(Reply::Refused(refused), None));
             return None;
         }
@@ -115,6 +123,12 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
     /// Returns whether a peer's message may go to the node. A forwarded command passes the gate as a client's does.
     pub(in crate::server) fn lets_pass(&self, body: &Body) -> bool {
+        if let Some(fits) = self.profile.space.as_deref().and_then(|space| space::fits(space, body)) {
+            self.profile.lacks_room.store(!fits, Ordering::Relaxed);
+            if !fits {
+                return false;
+            }
+        }
         let (Body::Forward { command }, Some(gate)) = (body, &self.profile.gate) else { return true };
         match Command::decode(command) {
             Some(Command::Session { session, command, .. }) => {
@@ -126,6 +140,9 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
     fn passage(&self, request: &Request) -> Passage {
         match (&self.profile.gate, request) {
+            (_, Request::Command { command, .. }) if self.profile.space.as_ref().is_some_and(|it| !it.may_propose(command)) => {
+                Passage::NoRoom
+            }
             (Some(gate), Request::Command { session, command, .. }) if *session != NO_SESSION => gate.for_command(command),
             (Some(gate), Request::Snapshot) => gate.for_snapshot(),
             _ => Passage::Open,
@@ -138,11 +155,12 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             // The leader may run another version, so only its word is final.
             leader if leader != Some(self.me) => Refused::NotLeader { leader },
             _ if passage == Passage::Undecided => Refused::Busy,
+            _ if passage == Passage::NoRoom => Refused::NoRoom,
             _ => Refused::Unreadable,
         }
     }
 
-    /// Holds back the first operation of a snapshot until its check has run on another thread. To the node, the disk is slow.
+    /// Holds back an operation of a snapshot until its check or its step has run on another thread. To the node, the disk is slow.
     pub(in crate::server) fn queue_after(&self, check: Check, queue: mpsc::Sender<(OpId, DiskOp)>, first: (OpId, DiskOp)) {
         self.env.work_apart(move || {
             // The state machine refuses the snapshot if its check has not ended well.

@@ -3,6 +3,7 @@
 //! Read next: [`super::status`] and [`super::gate`], which see each request first.
 
 use super::answers::{Answer, ReplyTo};
+use super::fence::take_fenced;
 use super::waiting::Asked;
 use crate::applier::StateMachine;
 use crate::membership::ChangeError;
@@ -41,8 +42,10 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             self.refuse_unreachable(&mut batch, state);
             add(&self.counters.batches, u64::from(batch.len() > 1));
             add(&self.counters.batches_full, u64::from(more));
-            if let Some(input) = self.open(batch, state) {
-                self.hand(input, state);
+            for part in [take_fenced(&mut batch, state.node.core()), batch] {
+                if let Some(input) = self.open(part, state) {
+                    self.hand(input, state);
+                }
             }
         }
     }

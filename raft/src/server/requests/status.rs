@@ -3,12 +3,14 @@
 //!
 //! Not here: the node's part of a status (`node/status.rs`).
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 
 use super::answers::{Answer, ReplyTo};
 use super::gate::Gate;
+use super::space::Space;
 use super::waiting::Asked;
 use crate::applier::StateMachine;
 use crate::membership::is_address;
@@ -50,6 +52,11 @@ pub(in crate::server) struct Profile {
     pub list: Option<u64>,
     pub copy: Arc<Mutex<Option<CopyCall>>>,
     pub gate: Option<Arc<dyn Gate>>,
+    pub space: Option<Arc<dyn Space>>,
+    /// True if there was no room for the last entries or the last snapshot of a leader.
+    pub lacks_room: Arc<AtomicBool>,
+    /// True while the state machine of a restored cluster has not learned of that.
+    pub awaits_epoch: Arc<AtomicBool>,
     /// True if queries of clients run beside the node, as commands do.
     pub has_slow_queries: bool,
     /// See [`Node::snapshot_in_proportion`](crate::node::Node::snapshot_in_proportion).
@@ -113,7 +120,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Shows a snapshot that was dropped as a problem, until there is a newer one.
     #[cold]
     pub(in crate::server) fn note_snapshot(&self, observation: &Observation) {
-        let is_dropped = self.has_snapshots && matches!(observation, Observation::SnapshotDropped { .. });
+        let is_dropped = self.has_snapshots && !mutant!(P02) && matches!(observation, Observation::SnapshotDropped { .. });
         let problem = is_dropped.then(|| {
             let refusal = self.profile.gate.as_ref().and_then(|gate| gate.snapshot_refusal());
             let of_disk = || self.env.disk_beside().unwrap_or_else(|| self.env.clone()).about_disk().failure;
@@ -151,8 +158,17 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.env.spawn(async move {
             let env = this.env.disk_beside().unwrap_or_else(|| this.env.clone());
             let len = PIECE_BYTES.min(u64::from(this.limits.codec.message_bytes_max) / 2);
-            let reply = match env.disk(DiskOp::Read { file: file_name(last), offset, len }).await {
-                Ok(DiskReply::Bytes(bytes)) => Reply::SnapshotBytes(bytes),
+            let streamed = this.state().node.read_stream(last, offset, len);
+            let read = match streamed {
+                Some(step) => {
+                    let (tell, taken) = tokio::sync::oneshot::channel();
+                    this.env.work_apart(move || drop(tell.send(step())));
+                    taken.await.ok().flatten().map(DiskReply::Bytes)
+                }
+                None => env.disk(DiskOp::Read { file: file_name(last), offset, len }).await.ok(),
+            };
+            let reply = match read {
+                Some(DiskReply::Bytes(bytes)) => Reply::SnapshotBytes(bytes),
                 _ => Reply::Refused(Refused::NoSnapshot),
             };
             drop(turn);

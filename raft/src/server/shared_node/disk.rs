@@ -9,7 +9,7 @@ use std::task::Poll;
 
 use super::{DiskQueue, SharedNode};
 use crate::applier::StateMachine;
-use crate::process::{DiskError, DiskReply, Input, OpId};
+use crate::process::{DiskError, DiskOp, DiskReply, Input, OpId};
 use crate::server::env::Env;
 
 /// Carries out the disk operations of one queue, one after the other. The server may stop it between two operations.
@@ -40,7 +40,7 @@ where
                 let _ = env.disk(what).await;
                 continue;
             }
-            Begun::begin(op, env.disk(what)).await
+            Begun::begin(op, execute(&env, what)).await
         };
         let (op, result) = under_way.end().await;
         if result.is_err() {
@@ -51,13 +51,17 @@ where
         #[cfg(feature = "mutants")]
         let looks_ahead = looks_ahead && shared.bug != Some(crate::mutants::Mutant::T02);
         if looks_ahead && let Ok((next, what)) = ops.try_recv() {
-            begun = Some(Begun::begin(next, env.disk(what)).await);
+            begun = Some(Begun::begin(next, execute(&env, what)).await);
         }
         shared.handle(Input::DiskDone { op, result });
         if is_stopped {
             return;
         }
     }
+}
+
+async fn execute<E: Env>(env: &E, what: DiskOp) -> Result<DiskReply, DiskError> {
+    if crate::node::is_pause(&what) { Ok(DiskReply::Bytes(bytes::Bytes::new())) } else { env.disk(what).await }
 }
 
 /// A disk operation under way.

@@ -41,6 +41,22 @@ pub struct Halted {
     pub(super) has_handle: bool,
 }
 
+/// The part of a member that has caused its halt.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum HaltCause {
+    /// Entries or the vote cannot be written or read. One store has both.
+    Log,
+    /// The snapshot store cannot be used, or no snapshot has the entries that the log has dropped.
+    Snapshot,
+    /// The state machine cannot go on, for example because it cannot read a command or restore a snapshot.
+    Machine,
+    /// A command has panicked, or other code within the node.
+    Panic,
+    /// Anything else, such as a folder that the other members refuse. A later release may give it a variant.
+    Other,
+}
+
 impl fmt::Display for Halted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "node {} has halted: ", self.node)?;
@@ -73,6 +89,19 @@ impl fmt::Display for Halted {
 }
 
 impl Halted {
+    /// The part that has caused the halt.
+    #[must_use]
+    pub fn cause(&self) -> HaltCause {
+        match self.reason {
+            "a panic within the node" => HaltCause::Panic,
+            "the state machine cannot go on" => HaltCause::Machine,
+            "the snapshot store cannot be used" => HaltCause::Snapshot,
+            reason if reason.starts_with("the head of the log was purged") => HaltCause::Snapshot,
+            _ if self.error.is_some() => HaltCause::Log,
+            _ => HaltCause::Other,
+        }
+    }
+
     /// The finding, if the member was started without its own log. It replaces the engine's words, which suit no handle.
     fn wrong_folder(&self) -> Option<String> {
         let place = self.folder.as_ref().map(|folder| format!(" in {}", folder.display())).unwrap_or_default();

@@ -383,6 +383,20 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                         self.queue_after(check, queue.clone(), (op, what));
                         continue;
                     }
+                    if let Some(step) = state.node.stream_step(op)
+                        && let Some(this) = self.this.upgrade()
+                    {
+                        // A shutdown waits for the node, and so for the files of the view.
+                        self.queue_after(
+                            Box::new(move || {
+                                step();
+                                drop(this);
+                            }),
+                            queue.clone(),
+                            (op, what),
+                        );
+                        continue;
+                    }
                     // A shutdown closes the queues one after the other.
                     if matches!(queue.try_send((op, what)), Err(TrySendError::Full(_))) {
                         self.halt(state, "more disk operations wait than the store ever starts");
@@ -397,6 +411,12 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 Effect::Observe(observation) => {
                     match observation {
                         Observation::MembersChanged { .. } => state.members_since = None,
+                        // With streams, no file ever ends the problem.
+                        Observation::StatePersisted { .. }
+                            if state.node.applier().is_some_and(|it| it.machine().streams_snapshots()) =>
+                        {
+                            self.note_snapshot(&observation)
+                        }
                         Observation::SnapshotTaken { .. }
                         | Observation::SnapshotDropped { .. }
                         | Observation::Restored { .. } => {

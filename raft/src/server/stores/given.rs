@@ -16,7 +16,8 @@ use crate::types::ClusterId;
 
 /// The stores of one thread. Their locks are held while they work, so the other fields are apart.
 #[derive(Default)]
-pub(in crate::server) struct GivenStores {
+#[doc(hidden)]
+pub struct GivenStores {
     log: Mutex<Option<Box<dyn LogStore>>>,
     snapshots: Mutex<Option<SnapshotFiles>>,
     has_log: AtomicBool,
@@ -45,6 +46,11 @@ impl GivenStores {
 
     pub fn has_log(&self) -> bool {
         self.has_log.load(Ordering::Acquire)
+    }
+
+    /// Returns whether the next call would reach the log store. This waits for a call under way.
+    pub fn is_log_open(&self) -> bool {
+        lock(&self.log).is_some()
     }
 
     /// Returns whether an operation needs the snapshot store.

@@ -20,17 +20,23 @@ mod given;
 
 mod restored;
 
+mod export;
+
 mod check;
 
 mod file_log;
 
 pub use self::check::{ContractError, check_log_store, check_snapshot_store};
+pub use self::export::export_stores;
 pub use self::file_log::FileLog;
-pub(super) use self::given::GivenStores;
+#[doc(hidden)]
+pub use self::given::GivenStores;
 pub use self::mem_disk::MemDisk;
 pub use self::mem_log::MemLog;
 pub use self::mem_snapshots::{DiscardSnapshots, MemSnapshots};
 pub(super) use self::restored::move_restored;
+#[doc(hidden)]
+pub use self::restored::{RestoredFolder, move_into_stores};
 pub use self::shared_snapshots::SharedSnapshots;
 pub use self::snapshots::{SnapshotSink, SnapshotStore, open_snapshot};
 pub use super::files::FolderSnapshots;

@@ -8,7 +8,7 @@ use std::io::{self, Write as _};
 use super::snapshots::RecordReader;
 use super::{LogStore, SnapshotStore, open_snapshot};
 use crate::process::{DiskOp, DiskReply, FileName};
-use crate::server::files::{Disk as _, Folder};
+use crate::server::files::{Disk, Files, Folder};
 use crate::server::native::work_thread::WorkThread;
 use crate::store::blocking::BlockingWal;
 use crate::store::log_store::{LogBatch, MARKER, without_panic};
@@ -16,12 +16,26 @@ use crate::store::names::Owner;
 use crate::store::revival::read_snapshot;
 use crate::store::snapshot::{SnapshotFault, SnapshotHeader, file_name};
 use crate::store::{Identity, Options};
-use crate::types::{LogId, Peer};
+use crate::types::{BootNumber, LogId, Peer};
 
 const READ_BYTES: u64 = 1 << 20;
 
 type Log = Option<Box<dyn LogStore>>;
 type Snapshots = Option<Box<dyn SnapshotStore>>;
+
+/// A real folder, or a simulator's.
+pub trait RestoredFolder: Disk {
+    /// The place and the cause of the last failure, if they are known.
+    fn failure(&self) -> Option<String> {
+        None
+    }
+}
+
+impl RestoredFolder for Files {
+    fn failure(&self) -> Option<String> {
+        self.last_failure().map(ToString::to_string)
+    }
+}
 
 /// Moves the folder's content into the stores if it was restored, and no member has run in it yet.
 pub(in crate::server) async fn move_restored(folder: Folder, log: &mut Log, snapshots: &mut Snapshots) -> Result<Folder, String> {
@@ -29,7 +43,7 @@ pub(in crate::server) async fn move_restored(folder: Folder, log: &mut Log, snap
         return Ok(folder);
     }
     let (path, mut all) = (folder.files.folder().display().to_string(), (folder, log.take(), snapshots.take()));
-    let work = move || without_panic(|| move_all(&mut all.0, &mut all.1, &mut all.2))?.map(|()| all);
+    let work = move || without_panic(|| move_into_stores(&mut all.0.files, all.0.boot, &mut all.1, &mut all.2))?.map(|()| all);
     let moved = WorkThread::default().run(work).await.unwrap_or_else(|| Err(io::ErrorKind::Interrupted.into()));
     let all =
         moved.map_err(|error| format!("{path}: the restored state cannot be moved into the stores of this member: {error}"))?;
@@ -37,12 +51,18 @@ pub(in crate::server) async fn move_restored(folder: Folder, log: &mut Log, snap
     Ok(all.0)
 }
 
-fn move_all(folder: &mut Folder, log: &mut Log, snapshots: &mut Snapshots) -> io::Result<()> {
+/// Like `move_restored`, on the present thread.
+pub fn move_into_stores(
+    folder: &mut dyn RestoredFolder,
+    boot: BootNumber,
+    log: &mut Log,
+    snapshots: &mut Snapshots,
+) -> io::Result<()> {
     let files = list(folder)?;
     let is_unused = files.contains(&"member".into()) && files.iter().all(|file| Owner::of(file) != Owner::Identity);
     let snapshot = files.iter().find_map(|file| if let Owner::Snapshot(last) = Owner::of(file) { Some(last) } else { None });
-    let Some(last) = snapshot.filter(|_| is_unused) else { return Ok(()) };
-    let header = read_snapshot(last, &mut |op| folder.files.execute(op), |_| Ok::<(), SnapshotFault>(()))
+    let Some(last) = snapshot.filter(|_| is_unused && !mutant!(F12)) else { return Ok(()) };
+    let header = read_snapshot(last, &mut |op| folder.execute(op), |_| Ok::<(), SnapshotFault>(()))
         .map_err(|fault| io::Error::other(format!("{}: {fault}", file_name(last))))?;
     if let Some(store) = snapshots {
         for (found, _) in store.list()? {
@@ -52,20 +72,33 @@ fn move_all(folder: &mut Folder, log: &mut Log, snapshots: &mut Snapshots) -> io
         }
     }
     if let Some(store) = log {
-        move_log(folder, &header, store)?;
+        move_log(folder, boot, &header, store)?;
     }
     snapshots.iter_mut().try_for_each(|store| move_snapshot(folder, last, store))
 }
 
-fn move_log(folder: &mut Folder, header: &SnapshotHeader, store: &mut dyn LogStore) -> io::Result<()> {
+fn move_log(
+    folder: &mut dyn RestoredFolder,
+    boot: BootNumber,
+    header: &SnapshotHeader,
+    store: &mut dyn LogStore,
+) -> io::Result<()> {
     let node = header.members.voters().first().copied().unwrap_or_default();
     let owner = Identity { cluster: header.cluster, me: Peer { node, ..Peer::default() } };
     let batch = LogBatch::after_snapshot(owner, header);
-    if store.state()?.is_some_and(|state| state != batch.state()) {
-        return Err(in_use("log"));
+    let files = list(folder)?;
+    let (has_marker, has_log) =
+        (files.contains(&MARKER.into()), files.iter().any(|file| matches!(Owner::of(file), Owner::Segment(_))));
+    match store.state()? {
+        // The log is in the store. A member may have used it, and have lost its identity files to a failed sync.
+        Some(_) if has_marker && !has_log => return execute(folder, &DiskOp::SyncDir).map(drop),
+        Some(state) if state != batch.state() => return Err(in_use("log")),
+        // An earlier start may have failed to sync the marker's name, so it is made anew.
+        None if has_marker && has_log => drop(execute(folder, &DiskOp::Remove { file: MARKER.into() })?),
+        _ => {}
     }
     if !list(folder)?.contains(&MARKER.into()) {
-        let booted = BlockingWal::boot(Options::new(owner), folder.boot, &mut |op| folder.files.execute(op));
+        let booted = BlockingWal::boot(Options::new(owner), boot, &mut |op| folder.execute(op));
         if booted.map_err(io::Error::other)?.1.log.last() != header.last {
             return Err(io::Error::other("found entries in its log, expected only a snapshot; start it without the log store"));
         }
@@ -79,7 +112,7 @@ fn move_log(folder: &mut Folder, header: &SnapshotHeader, store: &mut dyn LogSto
     execute(folder, &DiskOp::SyncDir).map(drop)
 }
 
-fn move_snapshot(folder: &mut Folder, last: LogId, store: &mut dyn SnapshotStore) -> io::Result<()> {
+fn move_snapshot(folder: &mut dyn RestoredFolder, last: LogId, store: &mut dyn SnapshotStore) -> io::Result<()> {
     let (mut sink, mut offset) = (store.create(last)?, 0);
     while let DiskReply::Bytes(bytes) = execute(folder, &DiskOp::Read { file: file_name(last), offset, len: READ_BYTES })?
         && !bytes.is_empty()
@@ -99,13 +132,11 @@ fn in_use(kind: &str) -> io::Error {
     ))
 }
 
-fn list(folder: &mut Folder) -> io::Result<Vec<FileName>> {
+pub(super) fn list(folder: &mut dyn RestoredFolder) -> io::Result<Vec<FileName>> {
     let DiskReply::Files(files) = execute(folder, &DiskOp::List)? else { return Ok(Vec::new()) };
     Ok(files.into_iter().map(|(file, _)| file).collect())
 }
 
-fn execute(Folder { files, .. }: &mut Folder, op: &DiskOp) -> io::Result<DiskReply> {
-    files
-        .execute(op)
-        .map_err(|error| io::Error::other(files.last_failure().map_or_else(|| error.to_string(), ToString::to_string)))
+pub(super) fn execute(folder: &mut dyn RestoredFolder, op: &DiskOp) -> io::Result<DiskReply> {
+    folder.execute(op).map_err(|error| io::Error::other(folder.failure().unwrap_or_else(|| error.to_string())))
 }

@@ -114,6 +114,9 @@ pub(in crate::server) struct ReplyMirror {
     id: Option<u64>,
     #[prost(oneof = "Told", tags = "2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22, 23, 24, 25")]
     told: Option<Told>,
+    /// Set beside `Busy`, which older releases know.
+    #[prost(bool, tag = "26")]
+    has_no_room: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
@@ -410,7 +413,7 @@ impl ReplyMirror {
             Reply::Refused(Refused::NotLeader { leader }) => {
                 Told::NotLeader(NotLeaderMirror { leader: leader.map(|node| node.0) })
             }
-            Reply::Refused(Refused::Busy) => Told::Busy(Nothing {}),
+            Reply::Refused(Refused::Busy | Refused::NoRoom) => Told::Busy(Nothing {}),
             Reply::Refused(Refused::TooLarge) => Told::TooLarge(Nothing {}),
             Reply::Refused(Refused::NotReady) => Told::NotReady(Nothing {}),
             Reply::Refused(Refused::Unreadable) => Told::Unreadable(Nothing {}),
@@ -433,7 +436,7 @@ impl ReplyMirror {
             Reply::HandedOver { to } => Told::HandedOver(to.0),
             Reply::NotHandedOver(why) => Told::NotHandedOver(why.into()),
         };
-        Self { id: Some(id), told: Some(told) }
+        Self { id: Some(id), told: Some(told), has_no_room: matches!(reply, Reply::Refused(Refused::NoRoom)) }
     }
 }
 
@@ -453,6 +456,7 @@ impl TryFrom<ReplyMirror> for (u64, Reply) {
                 output: present("reply.answered.output", answered.output)?,
             },
             Told::NotLeader(refused) => Reply::Refused(Refused::NotLeader { leader: refused.leader.map(NodeId) }),
+            Told::Busy(Nothing {}) if mirror.has_no_room => Reply::Refused(Refused::NoRoom),
             Told::Busy(Nothing {}) => Reply::Refused(Refused::Busy),
             Told::TooLarge(Nothing {}) => Reply::Refused(Refused::TooLarge),
             Told::NotReady(Nothing {}) => Reply::Refused(Refused::NotReady),

@@ -171,6 +171,11 @@ pub fn encode(kind: Kind, into: &mut BytesMut, payload_len: usize, payload: impl
     header[COVERED_LEN..].copy_from_slice(&checksum.to_le_bytes());
 }
 
+/// The kind and the payload of the frame with which these bytes begin; `None` if it is incomplete.
+pub(super) fn first(bytes: &[u8]) -> Result<Option<(Kind, &[u8])>, FrameError> {
+    Ok(Decoder::new(u32::MAX).look(bytes)?.map(|(kind, len)| (kind, &bytes[HEADER_LEN..][..len])))
+}
+
 fn checksum(header: &[u8], payload: &[u8]) -> u32 {
     crc32c_append(crc32c(&header[..COVERED_LEN]), payload)
 }
@@ -240,7 +245,7 @@ impl Decoder {
         if let Some(error) = self.failed {
             return Err(error);
         }
-        self.look().inspect_err(|error| self.failed = Some(*error))
+        self.look(&self.received).inspect_err(|error| self.failed = Some(*error))
     }
 
     /// Checks that the stream may end here, between two frames.
@@ -255,8 +260,8 @@ impl Decoder {
         }
     }
 
-    fn look(&self) -> Result<Option<(Kind, usize)>, FrameError> {
-        let Some((header, rest)) = self.received.split_first_chunk::<HEADER_LEN>() else { return Ok(None) };
+    fn look(&self, received: &[u8]) -> Result<Option<(Kind, usize)>, FrameError> {
+        let Some((header, rest)) = received.split_first_chunk::<HEADER_LEN>() else { return Ok(None) };
         let (kind, payload_len) = self.check(header)?;
         let Some(payload) = rest.get(..payload_len) else { return Ok(None) };
         let (found, expected) = (u32_at(header, COVERED_LEN), checksum(header, payload));

@@ -23,6 +23,8 @@ pub mod codec;
 
 mod message;
 
+mod single;
+
 mod client;
 
 mod hello;
@@ -40,6 +42,7 @@ pub use message::{
     ENTRIES_MAX, ENTRY_BYTES, ENVELOPE_BYTES, KINDS, KINDS_AT_FIRST, KINDS_WITH_CHANGES, KINDS_WITH_DETAILS,
     KINDS_WITH_GREETINGS, KINDS_WITH_WITNESSES, MEMBERS_MAX,
 };
+pub use single::DecodeError;
 
 pub(super) use client::{ReplyMirror, RequestMirror};
 pub(super) use hello::{Abilities, HelloMirror, Introduction, decode_hello};

@@ -180,7 +180,11 @@ impl Opening {
                 Owner::Segment(_) | Owner::Foreign | Owner::Hidden | Owner::Identity | Owner::Unknown => {}
             }
         }
-        if !self.has(&MARKER.into()) {
+        if self.state.batches == 0 {
+            // An earlier start may have failed to sync the marker's name, and then no later sync makes it durable.
+            if self.has(&MARKER.into()) {
+                self.changes.push_back(DiskOp::Remove { file: MARKER.into() });
+            }
             self.changes.push_back(DiskOp::Create { file: MARKER.into() });
         }
         self.changes.push_back(DiskOp::SyncDir);

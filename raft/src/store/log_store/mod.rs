@@ -8,6 +8,8 @@
 //! Read next: `format` for the bytes, `boot` for a start, `log` for batches and reads.
 
 pub(super) mod boot;
+#[cfg(feature = "driver")]
+pub(crate) mod export;
 mod format;
 pub(super) mod log;
 

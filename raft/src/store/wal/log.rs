@@ -45,6 +45,9 @@ pub(super) struct Log {
     pub(super) must_close: bool,
     /// True if batches wait while they need another segment.
     pub(super) holds_rotation: bool,
+    /// True if batches also wait when the disk has no room for that segment. Otherwise the store fails.
+    pub(super) waits_for_room: bool,
+    pub(super) lacks_room: bool,
     /// The segment that names the newest snapshot.
     published: Option<SegmentId>,
 }
@@ -83,6 +86,8 @@ pub(super) enum Then {
     Rotated { header: FileHeader, file: FileName },
     /// The segment was zeroed up to `end`.
     Zeroed { end: u64 },
+    /// A segment without room was removed before it had its name.
+    Refused,
     /// Old segments were removed.
     Reclaimed,
     /// An unacknowledged frame was erased, as far as that is possible. The store fails with this error.
@@ -113,6 +118,8 @@ impl Log {
             mending: None,
             must_close: false,
             holds_rotation: false,
+            waits_for_room: false,
+            lacks_room: false,
             published,
         };
         (log, recovered)
@@ -185,7 +192,7 @@ impl Log {
         if self.queue.is_empty() {
             return None;
         }
-        let (count, bytes_max) = self.measure_batch();
+        let (count, bytes_max) = self.measure_batch(options);
         let end = self.cursor.offset + bytes_max + SECTOR; // with room for a seal
         if end > options.segment_bytes && self.cursor.offset > SECTOR {
             return if self.holds_rotation { None } else { self.rotate(bytes_max, options) };
@@ -222,13 +229,15 @@ impl Log {
     }
 
     /// The number of queued values in the next frame, at least one, and an upper bound of the frame's length.
-    fn measure_batch(&self) -> (usize, u64) {
+    fn measure_batch(&self, options: &Options) -> (usize, u64) {
+        // A frame that grows while its segment is made must still fit into the reserved room.
+        let bytes_max = if self.waits_for_room { BATCH_BYTES.min(options.segment_bytes / 2) } else { BATCH_BYTES };
         let (mut count, mut body_bytes) = (0, 0);
         for (_, item) in &self.queue {
             // A purge has a frame of its own; it is rare.
             let Item::Persist(what) = item else { break };
             let with_it = body_bytes + body_bytes_at_most(what);
-            if count > 0 && with_it > BATCH_BYTES {
+            if count > 0 && with_it > bytes_max {
                 break;
             }
             (count, body_bytes) = (count + 1, with_it);
@@ -288,6 +297,9 @@ impl Log {
     /// Makes the next segment, with room for a frame of `frame_bytes` bytes, and seals the current one.
     #[cold]
     fn rotate(&mut self, frame_bytes: u64, options: &Options) -> Option<DiskOp> {
+        if self.lacks_room {
+            return None;
+        }
         let Written { io, hard_state, purged, last } = self.written;
         #[cfg(feature = "mutants")]
         let hard_state = crate::store::mutants::recorded(hard_state, options);
@@ -348,6 +360,16 @@ impl Log {
                 Ok((None, Some(DiskOp::Sync { file: self.file.clone() })))
             }
             (Task::Batch { offset, .. }, Err(error)) => Ok((None, self.take_back(offset, error))),
+            (Task::Chore { rest, then: Then::Rotated { .. } }, Err(StoreError::Disk { error: DiskError::NoSpace, .. }))
+                if self.waits_for_room
+                    && let Some(removal) = rest.iter().find_map(instead_of_rename) =>
+            {
+                Ok((None, self.begin_chore([removal].into(), Then::Refused)))
+            }
+            (Task::Chore { then: Then::Refused, .. }, Err(StoreError::Disk { error: DiskError::NotFound, .. })) => {
+                self.finish(Then::Refused);
+                Ok((None, None))
+            }
             // The store fails with this error, whether the frame could be erased or not.
             (Task::Chore { then: Then::Fail(error), .. }, _) | (Task::Chore { .. }, Err(error)) => Err(error),
             (Task::Chore { mut rest, then }, Ok(())) => match rest.pop_front() {
@@ -386,6 +408,7 @@ impl Log {
                 self.unique = self.unique.saturating_add(1);
             }
             Then::Zeroed { end } => self.zeroing.note_zeroed_to(end),
+            Then::Refused => self.lacks_room = true,
             Then::Reclaimed | Then::Fail(_) => {}
         }
     }
@@ -393,12 +416,16 @@ impl Log {
     fn doing(&self) -> &'static str {
         match self.task {
             Some(Task::Batch { .. }) => "writing and syncing the log",
-            Some(Task::Chore { then: Then::Rotated { .. }, .. }) => "making a segment",
+            Some(Task::Chore { then: Then::Rotated { .. } | Then::Refused, .. }) => "making a segment",
             Some(Task::Chore { then: Then::Zeroed { .. }, .. }) => "zeroing ahead of the log",
             Some(Task::Chore { then: Then::Reclaimed, .. }) => "removing old segments",
             Some(Task::Chore { then: Then::Fail(_), .. }) | None => "taking back what failed",
         }
     }
+}
+
+fn instead_of_rename(op: &DiskOp) -> Option<DiskOp> {
+    if let DiskOp::Rename { from, .. } = op { Some(DiskOp::Remove { file: from.clone() }) } else { None }
 }
 
 fn note(what: &Persist, written: &mut Written, closed: &mut Segments) {

@@ -228,7 +228,14 @@ impl Wal {
     /// Returns whether batches wait while they need another segment.
     #[inline]
     pub(crate) const fn holds_rotation(&self) -> bool {
-        matches!(&self.state, WalState::Open(log) if log.holds_rotation)
+        matches!(&self.state, WalState::Open(log) if log.holds_rotation || log.lacks_room)
+    }
+
+    /// Lets batches wait if the disk has no room for their segment, until the next call. Returns whether they have waited.
+    pub(crate) const fn try_room(&mut self) -> bool {
+        let WalState::Open(log) = &mut self.state else { return false };
+        log.waits_for_room = true;
+        std::mem::replace(&mut log.lacks_room, false)
     }
 
     /// Starts an operation that is not the log's. Its end is the caller's, after [`Self::note_end`].

@@ -5,8 +5,8 @@ use squall_raft::node::request::Refused;
 use squall_raft::server::handle::restore;
 use squall_raft::{BuildError, Failure, Folder, Raft, Snapshot};
 
-use crate::handle::hosts::{LIST, LONG, Notes, THREE_VOTERS, assert_says, hosts, members, notes, three, write};
-use crate::kit::{until, unused_path};
+use crate::handle::hosts::{LIST, LONG, Notes, SHORT, THREE_VOTERS, assert_says, hosts, members, notes, three, write};
+use crate::kit::{in_time, until, unused_path};
 
 /// Repeats an order for a node that is starting, and may not have opened its port yet.
 async fn once_it_listens<T>(order: impl AsyncFn() -> Result<T, Failure>) -> Result<T, Failure> {
@@ -58,6 +58,18 @@ async fn a_removed_member_stops_and_does_not_come_back_by_a_restart() {
 }
 
 #[tokio::test]
+async fn a_member_that_leaves_may_keep_running_and_passes_calls_on() {
+    let [a, b] = hosts();
+    let a = a.start_steady().await;
+    let b = b.builder::<Notes>().join("a:1").learner().keep_running_when_removed().start().await.unwrap().within(LONG);
+    assert_eq!(b.remove(b.id()).await, Ok(b.id()));
+    until("that it knows of its removal", || b.status().is_removed).await;
+    assert!(tokio::time::timeout(SHORT, b.ended()).await.is_err());
+    assert_eq!((write(&b, "one").await, members(&b).await.as_str()), (1, "voter a:1"));
+    assert_eq!(notes(&a).await, "one");
+}
+
+#[tokio::test]
 async fn each_mistake_of_an_operator_has_its_error() {
     let hosts = hosts::<4>();
     let [a, b, c] = three::<Notes>(&hosts).await;
@@ -70,8 +82,17 @@ async fn each_mistake_of_an_operator_has_its_error() {
     let is_missed =
         |raft: &Raft<Notes>| raft.status().member(silent).unwrap().last_contact.is_some_and(|span| span.as_secs() >= 1);
     until("that the leader misses it", || [&a, &b].into_iter().any(is_missed)).await;
-    let refusal = a.remove("b:1").await.unwrap_err();
-    assert!(matches!(refusal, Failure::Change(ChangeError::Silent(_))) || refusal.is_unknown(), "{refusal}");
+    // An election on a busy machine hides the answer.
+    let definite = async {
+        loop {
+            match a.remove("b:1").await.unwrap_err() {
+                Failure::Unknown(_) => {}
+                refusal => return refusal,
+            }
+        }
+    };
+    let refusal = in_time("a refusal", definite).await;
+    assert!(matches!(refusal, Failure::Change(ChangeError::Silent(_))), "{refusal}");
     assert!(matches!(a.hand_over_to(silent).await, Err(Failure::Handover(_))));
     assert_eq!(members(&b).await, THREE_VOTERS);
 }

@@ -11,6 +11,7 @@ use squall_raft::node::request::Refused;
 use squall_raft::server::stores::{MemLog, MemSnapshots};
 use squall_raft::{Applying, Consistency, Failure, Machine, Raft, Snapshot, StateMachine as _};
 
+use crate::handle::health::Gated;
 use crate::handle::hosts::{LONG, Notes, SHORT, assert_says, hosts, notes, three, write};
 use crate::kit::{in_time, until, unused_path};
 
@@ -83,6 +84,20 @@ async fn a_command_without_a_quorum_is_unknown_and_never_called_a_failure() {
     for (at, failure) in <[_; 3]>::from(failures).map(Result::unwrap_err).iter().enumerate() {
         assert!(failure.is_unknown() || !notes.contains(&at.to_string()), "{failure}: {notes}");
     }
+}
+
+#[tokio::test]
+async fn a_barrier_waits_for_a_command_that_is_accepted_and_not_yet_committed() {
+    let ([a, b], gate) = (hosts(), Arc::new(tokio::sync::Mutex::new(())));
+    let a = a.steady().log_store(Gated(MemLog::new(), Arc::clone(&gate))).start().await.unwrap().within(LONG);
+    let b = b.builder::<Notes>().join("a:1").learner().start().await.unwrap().within(LONG);
+    write(&a, "first").await;
+    let closed = gate.lock().await;
+    in_time("an entry", async { while !a.within(SHORT).apply("slow".into()).await.unwrap_err().is_unknown() {} }).await;
+    assert!(matches!(b.within(SHORT).barrier().await, Err(Failure::OutOfTime(_))));
+    drop(closed);
+    b.barrier().await.unwrap();
+    assert_eq!(b.read_with(Consistency::Local, |notes| notes.0.join(" ")).await.unwrap(), "first slow");
 }
 
 #[tokio::test]

@@ -64,7 +64,7 @@ async fn a_member_whose_state_machine_is_blocked_is_named_until_it_catches_up() 
 }
 
 /// A log whose writes wait for a lock.
-struct Gated(MemLog, Arc<Mutex<()>>);
+pub struct Gated(pub MemLog, pub Arc<Mutex<()>>);
 
 impl LogStore for Gated {
     fn state(&mut self) -> io::Result<Option<Bytes>> {

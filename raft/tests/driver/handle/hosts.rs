@@ -7,6 +7,8 @@ use squall_raft::server::network::{MemNetwork, Standard};
 use squall_raft::server::stores::MemDisk;
 use squall_raft::{Applying, Builder, ClusterClient, Machine, Native, Raft};
 
+use crate::kit::HOUR;
+
 /// Long enough for a very busy machine.
 pub const LONG: Duration = Duration::from_secs(90);
 
@@ -46,6 +48,15 @@ impl Host {
 
     pub async fn start<M: Machine>(&self, list: &[&str]) -> Raft<M> {
         self.builder().join(list).start().await.unwrap().within(LONG)
+    }
+
+    /// An only voter with these settings keeps its leadership, however slow its disk or the machine is.
+    pub fn steady(&self) -> Builder<Notes> {
+        self.builder().tune(|config| (config.elections.check_quorum, config.timing.disk_stall_ns) = (false, HOUR))
+    }
+
+    pub async fn start_steady(&self) -> Raft<Notes> {
+        self.steady().start().await.unwrap().within(LONG)
     }
 
     pub fn wipe(&mut self) {

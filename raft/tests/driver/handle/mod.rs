@@ -2,6 +2,9 @@
 
 mod admin;
 mod calls;
+mod clock;
+mod errors;
+mod fences;
 mod founding;
 mod health;
 mod hosts;

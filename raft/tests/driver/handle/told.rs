@@ -4,7 +4,7 @@ use squall_raft::observation::Observation;
 use squall_raft::status::Breaker;
 use squall_raft::{Event, Failure, Overflow, Raft};
 
-use crate::handle::hosts::{Notes, SHORT, assert_says, hosts, three, write};
+use crate::handle::hosts::{LONG, Notes, SHORT, assert_says, hosts, three, write};
 use crate::kit::until;
 
 #[tokio::test]
@@ -25,6 +25,21 @@ async fn the_status_shows_a_peer_that_is_gone_also_from_outside() {
     let all = client.statuses().await;
     assert_eq!(all.iter().filter(|(.., status)| status.is_ok()).count(), 2);
     assert_says(all.iter().find(|(id, ..)| *id == gone).unwrap().2.as_ref().unwrap_err(), "c:1");
+}
+
+#[tokio::test]
+async fn a_member_tells_its_leader_its_indexes_and_its_counters() {
+    let [a, b] = hosts();
+    let a = a.start_steady().await;
+    let b = b.builder::<Notes>().join("a:1").learner().start().await.unwrap().within(LONG);
+    let index = a.apply("one".into()).await.unwrap().index;
+    assert!(b.wait_applied(index).await.unwrap() >= index);
+    assert_eq!(b.wait_for_leader().await, Ok(a.id()));
+    until("the leader's address", || b.status().leader_address() == Some("a:1")).await;
+    let status = b.status();
+    assert!(a.status().is_leader() && !status.is_leader());
+    assert!(status.last_index >= index && status.applied_index >= index, "{status}");
+    assert!(b.stats().bytes_received > 0);
 }
 
 #[tokio::test]

@@ -2,9 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 use squall_raft::node::request::Refused;
+use squall_raft::server::HaltCause;
 use squall_raft::status::ProblemKind;
-use squall_raft::{Applying, Failure, Machine, Raft};
+use squall_raft::{Applying, BuildError, Failure, Machine, Raft};
 
+use crate::handle::errors::cause_of_halt;
 use crate::handle::hosts::{Host, LIST, LONG, assert_says, hosts, three};
 use crate::handle::values::problem;
 use crate::kit::until;
@@ -166,6 +168,7 @@ async fn a_forgotten_version_halts_the_member_too() {
         let (new, old) = mixed::<1>(&hosts()).await;
         new.apply(command).await.unwrap();
         assert_says(old.ended().await, "found a command that version 1 of Sum cannot read");
+        assert_eq!(cause_of_halt(&old).await, HaltCause::Machine);
     }
 }
 
@@ -186,7 +189,9 @@ async fn a_start_refuses_a_newer_snapshot_and_keeps_it() {
     new.apply(ADD_ONE).await.unwrap();
     new.snapshot().await.unwrap();
     new.shutdown().await.unwrap();
-    assert_says(host.builder::<Old>().start().await.unwrap_err(), "found a snapshot of version 2 of Sum, expected at most 1");
+    let refusal = host.builder::<Old>().start().await.unwrap_err();
+    assert!(matches!(&refusal, BuildError::Halted(halted) if halted.cause() == HaltCause::Machine), "{refusal}");
+    assert_says(refusal, "found a snapshot of version 2 of Sum, expected at most 1");
     assert_eq!(host.start::<New<2>>(&[]).await.read(|state| state.sum).await, Ok(1));
 }
 
@@ -196,6 +201,7 @@ async fn a_panic_of_the_state_machine_halts_its_member_and_the_outcome_is_unknow
     let raft = host.start::<New<2>>(&[]).await;
     let before = raft.apply(ADD_ONE).await.unwrap().index;
     assert!(raft.apply(Command::Panic).await.unwrap_err().is_unknown());
+    assert_eq!(cause_of_halt(&raft).await, HaltCause::Panic);
     let entry = before.next();
     assert_says(
         raft.ended().await,

@@ -8,6 +8,8 @@ mod memory;
 
 mod one_port;
 
+mod own;
+
 mod rights;
 
 mod handshakes;

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use squall_raft::compat::ready::{MemStorage, RawNode, Snapshot, Start, Storage, Ticks};
 use squall_raft::entry::{Entry, HardState, Payload};
+use squall_raft::message::Message;
 use squall_raft::server::stores::FileLog;
 use squall_raft::types::{LogId, LogIndex, Term};
 use squall_raft::{Config, Configuration, NodeId};
@@ -74,7 +75,7 @@ fn run(hosts: &mut [Host], mut holds: impl FnMut(&mut [Host]) -> bool) {
         }
         for message in messages {
             if let Some(host) = hosts.iter_mut().find(|host| host.node.core().identity().0 == message.envelope.to.node) {
-                let _ = host.node.step(message);
+                let _ = host.node.step(Message::from_bytes(&message.to_bytes()).unwrap());
             }
         }
     }

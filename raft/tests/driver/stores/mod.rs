@@ -7,4 +7,4 @@ mod log_store;
 mod mem_disk;
 mod member;
 mod snapshot_store;
-mod watched;
+pub mod watched;

@@ -156,6 +156,7 @@ async fn a_store_that_discards_lets_the_log_be_purged() {
     assert!(member.log().notes().kept.start > 5);
     let halted = halt_of(start_on(&member, DiscardSnapshots).await).await;
     assert_eq!(halted.reason, "the head of the log was purged, and no whole snapshot covers it");
+    assert_eq!(halted.cause(), squall_raft::server::HaltCause::Snapshot);
 }
 
 #[tokio::test]

@@ -21,3 +21,5 @@ mod protobuf;
 mod refused;
 
 mod round_trip;
+
+mod single;

@@ -13,6 +13,7 @@
 
 use half::f16;
 
+use super::sorting;
 use super::walk::{Order, Sink, Style};
 
 // The major types, in the upper three bits of an item's first byte.
@@ -104,9 +105,16 @@ impl Writer {
     }
 }
 
+/// A container whose entries are being written.
+pub(super) struct Open {
+    /// True if it ends with [`BREAK`].
+    indefinite: bool,
+    /// The offsets around its entries, if they are to be sorted.
+    bounds: Option<Vec<usize>>,
+}
+
 impl Sink for Writer {
-    /// True if the container ends with [`BREAK`].
-    type Open = bool;
+    type Open = Open;
 
     #[inline]
     fn restart(&mut self, style: Style) {
@@ -151,19 +159,26 @@ impl Sink for Writer {
     }
 
     #[inline]
-    fn open(&mut self, major: u8, len: Option<usize>, _: Order) -> bool {
+    fn open(&mut self, major: u8, len: Option<usize>, order: Order) -> Open {
         match len {
             Some(len) => self.head(major, len as u64),
             None => self.put(&[major | INDEFINITE]),
         }
-        len.is_none()
+        Open { indefinite: len.is_none(), bounds: matches!(order, Order::Sorted).then(|| vec![self.bytes.len()]) }
     }
 
     #[inline]
-    fn end_entry(&mut self, _: &mut bool) {}
+    fn end_entry(&mut self, open: &mut Open) {
+        if let Some(bounds) = &mut open.bounds {
+            bounds.push(self.bytes.len());
+        }
+    }
 
     #[inline]
-    fn close(&mut self, indefinite: bool) {
+    fn close(&mut self, Open { indefinite, bounds }: Open) {
+        if let Some(bounds) = bounds {
+            sorting::sort(&mut self.bytes, &bounds);
+        }
         if indefinite {
             self.put(&[BREAK]);
         }

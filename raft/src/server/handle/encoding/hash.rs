@@ -70,7 +70,7 @@ impl Sink for Hasher {
     fn end_entry(&mut self, open: &mut Open) {
         open.entries = match open.order {
             Order::Fixed => mix(open.entries, self.finish()),
-            Order::Any => open.entries.wrapping_add(self.finish()),
+            Order::Any | Order::Sorted => open.entries.wrapping_add(self.finish()),
         };
     }
 

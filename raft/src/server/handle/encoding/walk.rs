@@ -8,7 +8,7 @@ use serde::ser::{self, Serialize, Serializer};
 
 use super::cbor::{self, ARRAY, BYTES, MAP, NEGATIVE, POSITIVE, SIMPLE, TAG, TEXT};
 use super::depth::{Depth, Level, with_enough_stack};
-use super::{Error, Format};
+use super::{Error, Format, sorting};
 
 /// The ways to write a value.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -45,6 +45,8 @@ pub(super) struct Seen {
 pub(super) enum Order {
     Fixed,
     Any,
+    /// As `Any`, and a writer [sorts](super::sorting) them.
+    Sorted,
 }
 
 /// A receiver of items.
@@ -299,17 +301,37 @@ impl<'w, 'a, S: Sink> Serializer for &'w mut Walker<'a, S> {
     }
 
     fn serialize_map(self, len: Option<usize>) -> Result<Self::SerializeMap, Error> {
-        self.open(MAP, len, Order::Any)
+        self.open(MAP, len, sorting::of_unknown_map())
+    }
+
+    fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Done {
+        let mut items = items.into_iter();
+        let mut entries = self.open(ARRAY, exact(items.size_hint()), sorting::of::<I>())?;
+        items.try_for_each(|item| ser::SerializeSeq::serialize_element(&mut entries, &item))?;
+        ser::SerializeSeq::end(entries)
+    }
+
+    fn collect_map<K: Serialize, V: Serialize, I: IntoIterator<Item = (K, V)>>(self, items: I) -> Done {
+        let mut items = items.into_iter();
+        let mut entries = self.open(MAP, exact(items.size_hint()), sorting::of::<I>())?;
+        items.try_for_each(|(key, value)| ser::SerializeMap::serialize_entry(&mut entries, &key, &value))?;
+        ser::SerializeMap::end(entries)
     }
 
     fn serialize_struct(self, _: &str, len: usize) -> Result<Self::SerializeMap, Error> {
-        self.serialize_map(Some(len))
+        self.open(MAP, Some(len), Order::Any)
     }
 
     fn serialize_struct_variant(self, _: &str, _: u32, variant: &str, len: usize) -> Result<Self::SerializeMap, Error> {
         self.enter_variant(variant)?;
-        Ok(Entries { in_variant: true, ..self.serialize_map(Some(len))? })
+        Ok(Entries { in_variant: true, ..self.serialize_struct("", len)? })
     }
+}
+
+/// The length of an iterator, as serde's own `collect_seq` and `collect_map` find it.
+#[inline]
+fn exact((least, most): (usize, Option<usize>)) -> Option<usize> {
+    most.filter(|most| *most == least)
 }
 
 /// The inside of a container.

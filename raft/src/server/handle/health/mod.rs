@@ -28,7 +28,7 @@ pub(super) async fn watch<E: Env>(inner: &Inner<E>) {
     #[cfg(feature = "metrics")]
     let mut figures = super::metrics::Figures::default();
     loop {
-        note(inner, ProblemKind::Certificate, inner.env.certificate_problem().await);
+        note(inner, ProblemKind::Certificate, inner.env.certificate_problem().await.filter(|_| !mutant!(P07)));
         let snapshots = inner.running().map(|shared| shared.snapshots_under_way()).ok();
         let status = inner.status();
         note(inner, ProblemKind::Lagging, lags.look(&status, snapshots.as_deref().unwrap_or_default()));
@@ -42,7 +42,7 @@ pub(super) async fn watch<E: Env>(inner: &Inner<E>) {
     }
 }
 
-fn note<E: Env>(inner: &Inner<E>, kind: ProblemKind, text: Option<String>) {
+pub(super) fn note<E: Env>(inner: &Inner<E>, kind: ProblemKind, text: Option<String>) {
     if let Some(shared) = inner.shared.upgrade() {
         shared.note_problem(kind, text);
     }
@@ -86,6 +86,6 @@ impl Lags {
                 ));
             }
         }
-        (!lines.is_empty()).then(|| lines.join("; "))
+        (!lines.is_empty() && !mutant!(P05)).then(|| lines.join("; "))
     }
 }

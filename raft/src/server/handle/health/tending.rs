@@ -33,7 +33,9 @@ async fn until_it_returns<E: Env>(raft: &Untyped<E>) {
     let (inner, env, mut pause_ns) = (&*raft.inner, &raft.inner.env, SECOND_NS);
     let mut began = env.now();
     let mut ended = run(raft).await;
-    while let Err(panic) = ended {
+    while let Err(panic) = ended
+        && !mutant!(P01)
+    {
         let proof_ns = env.now().0.saturating_sub(began.0).saturating_add(PROOF_NS).min(PAUSE_MAX_NS);
         let words = panic.to_string().replace('\n', " ");
         let text = format!("`tend` has failed, and begins again after {} s: {words}", pause_ns / SECOND_NS);

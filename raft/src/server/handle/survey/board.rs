@@ -19,6 +19,8 @@ use crate::server::requests::gate::{Check, Gate, Passage};
 use crate::status::{Gossip, Status};
 use crate::types::{LocalTime, LogIndex, NodeId};
 
+const WAITING: &str = "they wait until all members are upgraded";
+
 /// Finishes the fingerprint of a state, without the state machine.
 pub type Sample = Box<dyn FnOnce() -> Result<u64, String> + Send>;
 
@@ -117,13 +119,18 @@ impl Board {
     /// Returns whether a snapshot may be written, given its format or the reason why it has none. Keeps the reason of a refusal.
     pub(in crate::server::handle) fn allow_snapshot(&self, format: Result<Format, &String>) -> bool {
         let refusal = match format {
-            Ok(format) if self.allows(Level { format, ..self.own }) => None,
-            Ok(_) => Some("they wait until all members are upgraded".to_owned()),
+            Ok(format) if self.allows(Level { format, ..self.own }) || mutant!(U05) => None,
+            Ok(_) => Some(WAITING.to_owned()),
             Err(why) => Some(format!("the state cannot be encoded and decoded again ({why}); correct its type")),
         };
         let facts = &mut *lock(&self.facts);
         facts.snapshot_refusal = refusal;
         facts.snapshot_refusal.is_none()
+    }
+
+    /// The reason why the last snapshot was refused, if it lies in the state itself.
+    pub fn state_fault(&self) -> Option<String> {
+        lock(&self.facts).snapshot_refusal.clone().filter(|why| why != WAITING)
     }
 
     fn allows(&self, needed: Level) -> bool {
@@ -172,7 +179,7 @@ impl Board {
 impl Gate for Board {
     fn for_command(&self, command: &[u8]) -> Passage {
         let Some(needed) = (self.level_of)(command) else { return Passage::Unreadable };
-        if self.used().covers(needed) {
+        if self.used().covers(needed) || mutant!(U04) {
             return Passage::Open;
         }
         if lock(&self.facts).doubts > 0 {
@@ -183,7 +190,7 @@ impl Gate for Board {
     }
 
     fn for_snapshot(&self) -> Passage {
-        if self.allows(Level::new(self.own.version, false)) { Passage::Open } else { Passage::TooNew }
+        if self.allows(Level::new(self.own.version, false)) || mutant!(U05) { Passage::Open } else { Passage::TooNew }
     }
 
     fn compares_states(&self) -> bool {
@@ -204,7 +211,7 @@ impl Gate for Board {
     }
 
     fn no_answer(&self, why: &str) -> Option<Bytes> {
-        Some(no_answer(why))
+        (!mutant!(C06)).then(|| no_answer(why))
     }
 
     fn for_older_client(&self, answer: &mut Bytes) {

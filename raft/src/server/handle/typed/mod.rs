@@ -23,7 +23,7 @@ use super::survey::{Board, Level, Sample, Surveyed};
 use super::type_name::name_of;
 use super::{Machine, Raft, Replicated};
 use crate::applier::snapshot::{PART_BYTES, Part, RestoreError};
-use crate::applier::{Applying, StateMachine};
+use crate::applier::{Applying, Epoch, StateMachine};
 use crate::checksum::crc32c_append;
 use crate::server::cluster::Failure;
 use crate::server::env::Env;
@@ -58,6 +58,10 @@ impl<M: Machine> Replicated for M {
     #[inline(never)]
     fn why_unreadable(command: &[u8]) -> Option<String> {
         read_command::<M>(command).err()
+    }
+
+    fn command(bytes: &[u8]) -> Option<M::Command> {
+        read_command::<M>(bytes).ok().map(|(command, _)| command)
     }
 
     fn surveyed(inner: &Typed<M>) -> Option<&dyn Surveyed> {
@@ -221,7 +225,7 @@ impl<M: Machine> StateMachine for Typed<M> {
             self.sample(due, LogIndex(at.index.0 - 1));
         }
         self.unchanged_since.set(Some(at.index));
-        let at = at.with_version(level.version);
+        let at = at.with_version(if mutant!(U03) { M::VERSION } else { level.version });
         let answer = self.state.get_mut().map(|state| answer::<M>(&state.apply(command, &at))).unwrap_or_default();
         let [a, b, c, d, ..] = self.digest.to_le_bytes();
         self.digest = self.digest << 32 | u64::from(crc32c_append(u32::from_le_bytes([a, b, c, d]), &answer));
@@ -245,6 +249,10 @@ impl<M: Machine> StateMachine for Typed<M> {
                 |value| answer::<M>(&value),
             ),
         }
+    }
+
+    fn after_restore(&self, epoch: &Epoch) -> Option<Bytes> {
+        <M as Replicated>::encode(M::after_restore(epoch)?).map_err(|why| self.fail(format!("after a restore: {why}"))).ok()
     }
 
     fn digest(&self) -> u64 {
@@ -332,7 +340,7 @@ impl<M: Machine> Surveyed for Typed<M> {
                 // Members may cut equal states into different pieces.
                 return Box::new(|| on_large_stack(|| fingerprint(&merged(pieces)?)));
             }
-            let whole = fingerprint(state);
+            let whole = if mutant!(P03) { Ok(self.digest) } else { fingerprint(state) };
             Box::new(|| whole)
         });
     }

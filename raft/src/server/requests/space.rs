@@ -1,0 +1,39 @@
+//! Keeps commands and snapshots away from a member whose state machine has no room for them.
+
+use std::fmt;
+use std::panic::RefUnwindSafe;
+
+use crate::applier::command::Command;
+use crate::entry::Payload;
+use crate::message::Body;
+
+/// The room on a disk of the state machine's own. The driver asks while commands are applied, so no answer may wait for them.
+pub trait Space: fmt::Debug + Send + Sync + RefUnwindSafe {
+    /// Returns whether a leader may propose this command. Otherwise its client gets
+    /// [`Refused::NoRoom`](crate::node::request::Refused::NoRoom).
+    fn may_propose(&self, command: &[u8]) -> bool;
+
+    /// Returns whether a follower may take this command into its log. Otherwise it lags, and the leader keeps trying. Nothing behind
+    /// the command is committed while a majority refuses it, so the leader should stop first.
+    fn may_store(&self, command: &[u8]) -> bool;
+
+    /// The same for a leader's snapshot of this length.
+    fn may_receive(&self, snapshot_bytes: u64) -> bool;
+}
+
+/// Returns whether there is room for the content of a peer's message; `None` if it needs none.
+pub(super) fn fits(space: &dyn Space, body: &Body) -> Option<bool> {
+    Some(match body {
+        Body::Append { entries, .. } if !entries.is_empty() => entries.iter().all(|entry| match &entry.payload {
+            Payload::Command(bytes) => of_user(bytes).is_none_or(|command| space.may_store(command)),
+            Payload::Noop | Payload::Configuration(_) => true,
+        }),
+        Body::Forward { command } => of_user(command).is_none_or(|command| space.may_propose(command)),
+        Body::Snapshot { part } => part.offset > 0 || space.may_receive(part.file_bytes),
+        _ => return None,
+    })
+}
+
+fn of_user(entry: &[u8]) -> Option<&[u8]> {
+    if let Command::Session { command, .. } = Command::decode(entry)? { Some(command) } else { None }
+}
