@@ -36,7 +36,7 @@ impl<M: Replicated, E: Env> Link<M, E> {
     }
 
     pub fn within(&self, limit: Duration) -> Self {
-        Self { client: self.client.within(limit), member: self.member.clone() }
+        Self { client: self.client.within(limit), member: self.member.as_ref().map(|member| member.within(limit)) }
     }
 
     /// The client, or the reason why the member has ended.

@@ -8,6 +8,7 @@ mod around;
 mod cut;
 pub(crate) mod messages;
 pub(crate) mod new_folder;
+mod records;
 mod repair;
 mod revive;
 mod survey;

@@ -14,10 +14,10 @@ use super::messages;
 use crate::{Refused, shell};
 
 /// The name of the new folder's content while it is written.
-const DRAFT: &str = "unfinished";
+pub(super) const DRAFT: &str = "unfinished";
 
 /// The files that a start needs. The log comes last, because a start refuses a folder without one.
-const CONTENT: [&str; 2] = ["boot", "log"];
+const CONTENT: [&str; 3] = ["boot", super::records::FOLDER, "log"];
 
 /// Checks that the folder is new or empty.
 pub(crate) fn check(out: &Path) -> Result<(), Refused> {
@@ -62,7 +62,7 @@ pub(crate) fn write<T>(out: &Path, fill: impl FnOnce(Folder) -> Result<T, Refuse
         // The folder was empty, so everything in it was made here.
         let _ = fs::remove_dir_all(out.join(DRAFT));
         let _ = fs::remove_file(out.join(CONTENT[0]));
-        let _ = fs::remove_dir_all(out.join(CONTENT[1]));
+        CONTENT[1..].iter().for_each(|folder| _ = fs::remove_dir_all(out.join(folder)));
         if !was_there {
             let _ = fs::remove_dir(out);
         }
@@ -72,7 +72,7 @@ pub(crate) fn write<T>(out: &Path, fill: impl FnOnce(Folder) -> Result<T, Refuse
 fn write_claimed<T>(out: &Path, fill: impl FnOnce(Folder) -> Result<T, Refused>) -> Result<T, Refused> {
     let draft = out.join(DRAFT);
     let written = fill(Folder::open(&draft).map_err(|error| messages::refused(&error))?)?;
-    for name in CONTENT {
+    for name in CONTENT.into_iter().filter(|name| draft.join(name).exists()) {
         fs::rename(draft.join(name), out.join(name)).map_err(messages::about(out))?;
         File::open(out).and_then(|out| out.sync_all()).map_err(messages::about(out))?;
     }

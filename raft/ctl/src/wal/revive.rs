@@ -7,6 +7,7 @@
 use std::fs;
 use std::path::{self, Path};
 
+use bytes::Bytes;
 use serde::Serialize;
 use squall_raft::Native;
 use squall_raft::membership::Configuration;
@@ -18,6 +19,7 @@ use squall_raft::store::revival::{RevivalError, Survivor};
 use squall_raft::store::{Identity, Options, StoreError};
 use squall_raft::types::{ClusterId, LogId, LogIndex, NodeId};
 
+use super::records::{self, Records};
 use super::survey::{IdJson, IdentityJson, list};
 use super::{DAMAGED, messages, new_folder, repair};
 use crate::{Refused, shell};
@@ -74,7 +76,12 @@ pub(super) fn revive(wanted: Wanted<'_>) -> Result<u8, Refused> {
         other => messages::refused(&other),
     })?;
     let mut disk = place.read_only();
-    let mut survivor = read(&mut disk)?;
+    let records = Records::of(&place);
+    let mut survivor = read(&mut disk, records.as_ref().and_then(|records| records.note.clone()))?;
+    if let Some(objection) = records.and_then(|records| wanted.objection(&records, &survivor)) {
+        messages::warn(&objection);
+        return Ok(DAMAGED);
+    }
     let left_out = match (&mut survivor, wanted.before) {
         (Ok(survivor), Some(before)) => end_before(survivor, before, &place.log)?,
         _ => String::new(),
@@ -97,7 +104,7 @@ pub(super) fn revive(wanted: Wanted<'_>) -> Result<u8, Refused> {
     }
     if wanted.unsafe_new_cluster {
         let cluster = wanted.cluster.unwrap_or_else(|| drawn(old));
-        let (identity, last, has_handle) = write(&mut survivor, cluster, &mut disk, wanted.out)?;
+        let (identity, last, has_handle) = write(&mut survivor, cluster, &place, wanted.out)?;
         found.written = Some(WrittenJson::new(wanted.out, identity, last));
         if !wanted.json {
             messages::say(&new_folder::next_steps(wanted.out, identity.cluster, identity.me.node, has_handle));
@@ -132,6 +139,22 @@ impl Wanted<'_> {
         command
     }
 
+    /// The reason why no cluster should begin with the records of a commit log, if it needs them.
+    fn objection(&self, records: &Records, survivor: &Result<Survivor, RevivalError>) -> Option<String> {
+        let (damage, others) = (records.damage.join("\n"), "nothing was written: take the folder of another member");
+        match survivor {
+            Err(RevivalError::NoSnapshot { .. }) if !records.checked => Some(records.describe()),
+            Err(RevivalError::NoSnapshot { .. }) if !damage.is_empty() => {
+                Some(format!("{damage}\n{others}, or restore a backup"))
+            }
+            Ok(survivor) if survivor.note_for(ClusterId(0)).is_some() && !damage.is_empty() && !self.discard_acknowledged => {
+                let command = Self { discard_acknowledged: true, ..*self }.command();
+                Some(format!("{damage}\n{others}. To go on without the damaged records: {command}"))
+            }
+            _ => None,
+        }
+    }
+
     /// Tells why no cluster can begin with the folder, and what may help.
     fn explain(&self, place: &Place, disk: &ReadOnly, error: &RevivalError) -> Result<u8, Refused> {
         let log = shell::quoted(&place.log);
@@ -160,13 +183,13 @@ impl Wanted<'_> {
 }
 
 /// Reads the log of a folder, whoever it belongs to. The inner error is the reason why no cluster can begin with it.
-fn read(disk: &mut ReadOnly) -> Result<Result<Survivor, RevivalError>, Refused> {
+fn read(disk: &mut ReadOnly, note: Option<Bytes>) -> Result<Result<Survivor, RevivalError>, Refused> {
     let identity = repair::newest_identity(disk)?;
     if !list(disk)?.iter().any(|(file, _)| SegmentId::parse(file).is_some()) {
         let Identity { cluster, me } = identity;
         return Ok(Err(StoreError::NoLog { cluster, me }.into()));
     }
-    Ok(Survivor::read(Options::new(identity), &mut |op| disk.execute(op)))
+    Ok(Survivor::read_with_note(Options::new(identity), note, &mut |op| disk.execute(op)))
 }
 
 /// Ends the log before an entry. Returns a line about the entries that are left out.
@@ -205,8 +228,12 @@ fn drawn(old: ClusterId) -> ClusterId {
 }
 
 /// Writes the new folder. Returns its owner, its last entry, and whether it is one of a handle.
-fn write(survivor: &mut Survivor, new: ClusterId, old: &mut ReadOnly, out: &Path) -> Result<(Identity, LogId, bool), Refused> {
+fn write(survivor: &mut Survivor, new: ClusterId, place: &Place, out: &Path) -> Result<(Identity, LogId, bool), Refused> {
     new_folder::write(out, |Folder { boot, mut files }| {
+        if let Some((old, note)) = place.server.as_ref().zip(survivor.note_for(new)) {
+            records::copy(old, &out.join(new_folder::DRAFT), note)?;
+        }
+        let mut old = place.read_only();
         let (from, to) = (&mut |op: &_| old.execute(op), &mut |op: &_| files.execute(op));
         let written = survivor.write(new, boot, from, to).and_then(|(identity, last)| {
             let has_handle =

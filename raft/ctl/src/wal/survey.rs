@@ -20,6 +20,7 @@ use squall_raft::store::snapshot::SnapshotFault;
 use squall_raft::store::{Identity, StoreError};
 use squall_raft::types::{LogId, NodeId};
 
+use super::records::Records;
 use super::{around, messages, text};
 use crate::Refused;
 
@@ -43,6 +44,8 @@ pub(super) struct Survey {
     pub others: Vec<OtherJson>,
     pub totals: TotalsJson,
     pub boot: BootJson,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub commit_log: Option<Records>,
     /// The greatest boot number that the log shows, including the part behind damage.
     #[serde(skip)]
     pub greatest_boot: u32,
@@ -61,9 +64,10 @@ pub(super) struct FolderJson {
 }
 
 impl Survey {
-    /// Returns whether a boot accepts the log and no entry is damaged.
+    /// Returns whether a boot accepts the log and no entry or record is damaged.
     pub fn is_fine(&self) -> bool {
         matches!(&self.boot, BootJson::Accepts(accepts) if accepts.damaged.is_empty())
+            && self.commit_log.iter().all(|records| records.damage.is_empty())
     }
 }
 
@@ -277,6 +281,9 @@ pub(super) fn survey(place: &Place, mut told: impl FnMut(&str, &Frame) -> io::Re
         segments.push(segment);
     }
     let identity = identity.map(|(_, cluster, node, incarnation)| IdentityJson { cluster, node, incarnation });
+    let commit_log = Records::of(place);
+    let checkpoint = commit_log.as_ref().and_then(Records::header);
+    whole.extend(checkpoint.filter(|it| identity.is_some_and(|own| own.cluster == it.cluster.0)).map(|it| it.last));
     let running = place.is_locked()? || was_running;
     let mut found = boot(&mut disk, identity, &whole);
     for _ in 0..AGAIN {
@@ -287,7 +294,18 @@ pub(super) fn survey(place: &Place, mut told: impl FnMut(&str, &Frame) -> io::Re
     }
     let totals = TotalsJson::of(&segments);
     let (folder, boot) = with_folder(place, greatest_boot, found);
-    Ok(Survey { log: place.log.display().to_string(), running, folder, identity, segments, others, totals, boot, greatest_boot })
+    Ok(Survey {
+        log: place.log.display().to_string(),
+        running,
+        folder,
+        identity,
+        segments,
+        others,
+        totals,
+        boot,
+        commit_log,
+        greatest_boot,
+    })
 }
 
 /// Returns whether all records of a snapshot are intact, and the last one is there.

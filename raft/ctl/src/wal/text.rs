@@ -7,6 +7,7 @@ use squall_raft::process::DiskOp;
 use squall_raft::store::reader::Frame;
 
 use super::messages::in_log;
+use super::records::Records;
 use super::survey::{AcceptsJson, BootJson, FrameJson, SegmentJson, Survey};
 use crate::shell;
 
@@ -16,6 +17,7 @@ const IDS_MAX: usize = 10;
 /// Prints the findings. If a boot would refuse the log, also prints the command that plans a repair.
 pub(super) fn survey(survey: &Survey, dir: &Path) -> io::Result<()> {
     let mut out = describe(survey);
+    out.extend(survey.commit_log.as_ref().map(Records::describe));
     if matches!(survey.boot, BootJson::Refuses { .. }) {
         out += &format!("to see what can be done about it: {} wal repair {}\n", shell::command(), shell::quoted(dir));
     }

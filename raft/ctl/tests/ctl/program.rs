@@ -10,7 +10,9 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair,
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::Value;
 use squall_raft::server::network::Tls;
-use squall_raft::{Applying, Builder, Machine, Raft};
+use squall_raft::server::stores::{MemLog, MemSnapshots, export_stores};
+use squall_raft::{Applying, Builder, Folder, Machine, Raft};
+use squall_services::commit_log::{CommitLog, DistributedLog};
 
 use crate::LONG;
 
@@ -135,6 +137,34 @@ async fn mistakes_are_named_and_change_nothing() {
     desk.says(2, "wal repair a", "found a server running here").await;
     a.shutdown().await.unwrap();
     desk.says(1, &format!("status {at}"), "cannot connect to").await;
+}
+
+#[tokio::test]
+async fn a_survivor_with_stores_of_its_own_begins_a_new_cluster() {
+    for (has_log, has_snapshots) in [(true, true), (true, false), (false, true)] {
+        let desk = Desk::new(&format!("export-{has_log}-{has_snapshots}"));
+        let (mut log, mut snapshots) = (MemLog::new(), MemSnapshots::new());
+        let builder = desk.member("a").at_new_address(true).tune(|config| config.snapshots.trailing_entries = 1);
+        let builder = if has_log { builder.log_store(log.clone()) } else { builder };
+        let a = start(if has_snapshots { builder.snapshot_store(snapshots.clone()) } else { builder }).await;
+        for _ in 0..4 {
+            a.apply(10).await.unwrap();
+            a.snapshot().await.unwrap();
+        }
+        a.apply(2).await.unwrap();
+        a.shutdown().await.unwrap();
+
+        let open = |name| Folder::open(&desk.0.join(name)).unwrap();
+        let mut old = open("a");
+        let mut export = |has_log: bool, out| {
+            export_stores(&mut old, has_log.then_some(&mut log), has_snapshots.then_some(&mut snapshots), open(out))
+        };
+        assert!(export(!has_log, "wrong").unwrap_err().to_string().contains("a log store, expected"));
+        export(has_log, "copy").unwrap();
+        desk.says(0, "wal revive copy --out new --unsafe-new-cluster", "start your service in this folder").await;
+        assert!(export(has_log, "new").unwrap_err().to_string().contains("expected an empty folder"));
+        assert_eq!(start(desk.member("new")).await.read(|counter| counter.0).await, Ok(42));
+    }
 }
 
 #[tokio::test]
@@ -305,4 +335,30 @@ async fn a_refused_snapshot_or_backup_tells_the_reason() {
     a.apply(1).await.unwrap();
     desk.ctl(0, &format!("snapshot {at}")).await;
     desk.comes_to_say(&at, "no problems").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_folder_of_a_commit_log_is_inspected_and_revived() {
+    let desk = Desk::new("records");
+    let start = async |name: &str| {
+        let builder = CommitLog::builder(desk.0.join(name)).unwrap().snapshot_every(20).join_within(LONG);
+        builder.tune(|config| config.snapshots.trailing_entries = 0).start().await.unwrap().within(LONG)
+    };
+    let member = start("old").await;
+    for offset in 0..50 {
+        DistributedLog::at(&member).unwrap().append(format!("record {offset}")).await.unwrap();
+    }
+    member.shutdown().await.unwrap();
+    desk.says(0, "wal inspect old", "a whole commit log").await;
+    desk.ctl(0, "wal revive old --out new --unsafe-new-cluster").await;
+    let log = DistributedLog::at(&start("new").await).unwrap();
+    assert_eq!((log.read_batch(0, 99).await.unwrap().len(), log.usage().await.unwrap().restored_at), (50, Some(50)));
+
+    let mut files = fs::read_dir(desk.0.join("old/records/log")).unwrap().map(|entry| entry.unwrap().path());
+    let segment = files.find(|file| file.extension().is_some_and(|kind| kind == "segment")).unwrap();
+    let mut bytes = fs::read(&segment).unwrap();
+    bytes[600] ^= 1;
+    fs::write(segment, bytes).unwrap();
+    desk.says(17, "wal inspect old", "wrong checksum").await;
+    desk.says(17, "wal revive old --out other", "--discard-acknowledged").await;
 }

@@ -9,7 +9,8 @@ mod local;
 mod replicator;
 
 pub use self::distributed::{
-    Answer, BATCH_BYTES_MAX, Command, CommitLog, Consumer, DistributedLog, Error, RECORD_BYTES_MAX, Server, Usage,
+    Answer, BATCH_BYTES_MAX, Checkpoint, Command, CommitLog, Consumer, DistributedLog, Error, Position, RECORD_BYTES_MAX, Server,
+    Usage,
 };
 pub use self::local::{Damage, DamageKind, Log, LogError, LogOptions, Reader, Record};
 pub use self::replicator::{Replicator, ReplicatorBuilder, ReplicatorError, Source};

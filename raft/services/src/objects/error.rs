@@ -24,10 +24,10 @@ pub enum Error {
     /// One branch of a transaction puts a key, and puts or deletes it again. Or a commit names an object twice.
     #[error("found two changes of the key `{}` in one transaction, expected at most one", key.escape_ascii())]
     DuplicateKey { key: Bytes },
-    /// The store would grow beyond its quota. Reads, deletions and puts that add nothing still work.
-    #[error("the store would have {needed} bytes, and its quota is {quota}; delete keys, or raise it with `Store::configure`")]
+    /// The store would grow beyond its quota. Reads, deletions and transactions that add nothing still work.
+    #[error("the store would have {needed} bytes, and its quota is {quota}; delete keys, or raise it with `Store::set_quota`")]
     Quota { needed: u64, quota: u64 },
-    /// The revision is no longer kept.
+    /// The revision is no longer kept, or is from before a restore.
     #[error("found revision {found}, which is compacted; the store has the revisions {oldest} to {newest}")]
     Compacted { found: Revision, oldest: Revision, newest: Revision },
     /// The store has not reached the revision.
@@ -64,6 +64,9 @@ pub enum Error {
     #[error(transparent)]
     #[serde(skip)]
     Cluster(#[from] Failure),
+    /// A [condition](super::Commit::when) of the commit does not hold.
+    #[error("found a condition of the commit that does not hold, expected that all of them do")]
+    Unmet,
 }
 
 impl Error {

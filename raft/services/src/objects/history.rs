@@ -7,22 +7,17 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use super::chunks::{Chunks, Position, Version};
+use super::dropped::{Dropped, Written};
 use super::error::Error;
-use super::item::{Event, Item, Revision};
+use super::item::{Item, Revision};
 use super::keys::Keys;
 use crate::mutants;
 
-/// A page of a watch ends behind so many bytes of events.
-const PAGE_BYTES: u64 = 256 << 10;
-
-/// It also ends when so many events were looked at, because commands wait meanwhile.
-const PAGE_LOOKS: u64 = 4_096;
-
-/// All pages of one answer together end behind so many times that.
-const PAGES_AT_ONCE: u64 = 16;
+/// A watch finds its events by their keys if it has at most so many keys, and so many new versions.
+const FEW_KEYS: usize = 32;
+const FEW_VERSIONS: usize = 1_024;
 
 #[derive(Debug)]
 pub(super) struct History {
@@ -37,32 +32,14 @@ pub(super) struct History {
     pub present_bytes: u64,
     /// The bytes of all other versions.
     pub past_bytes: u64,
+    pub dropped: Dropped,
 }
 
 impl Default for History {
     fn default() -> Self {
-        let (chunks, by_key) = Default::default();
-        Self { revision: Revision(1), compacted: Revision(0), chunks, by_key, keys: 0, present_bytes: 0, past_bytes: 0 }
+        let (chunks, by_key, dropped) = Default::default();
+        Self { revision: Revision(1), compacted: Revision(0), chunks, by_key, keys: 0, present_bytes: 0, past_bytes: 0, dropped }
     }
-}
-
-/// The events that a watch needs next.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[doc(hidden)]
-pub struct Want {
-    pub keys: Keys,
-    pub from: Position,
-    pub with_previous: bool,
-}
-
-/// Some events for a watch. The last revision goes on in the next page if `next` lies within it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[doc(hidden)]
-pub struct Page {
-    pub events: Vec<Event>,
-    pub next: Position,
-    /// True if the member has no event from `next` on.
-    pub is_last: bool,
 }
 
 impl History {
@@ -91,6 +68,25 @@ impl History {
         self.by_key.get(key)?.back().map(|version| &version.0).filter(|item| !item.is_deletion())
     }
 
+    /// The item of a key at a revision that is kept.
+    pub fn get_at(&self, key: &[u8], revision: Revision) -> Option<&Item> {
+        item_at(self.by_key.get(key)?, revision)
+    }
+
+    /// The versions of some keys from a position on, in their order. `None` if a walk along all versions may be quicker.
+    pub fn few_versions(&self, keys: &Keys, from: Position) -> Option<Vec<&Version>> {
+        let mut found = Vec::new();
+        for (count, (_, versions)) in self.by_key.range::<[u8], _>(keys.bounds()).enumerate() {
+            let new = versions.range(versions.partition_point(|version| version.position() < from)..);
+            if count == FEW_KEYS || found.len() + new.len() > FEW_VERSIONS {
+                return None;
+            }
+            found.extend(new.map(|version| &**version));
+        }
+        found.sort_by_key(|version| version.position());
+        Some(found)
+    }
+
     /// The items of some keys at a revision that is kept. `None` includes the transaction under way.
     pub fn range(&self, keys: &Keys, revision: Option<Revision>) -> impl DoubleEndedIterator<Item = &Item> {
         let revision = revision.unwrap_or(Revision(u64::MAX));
@@ -113,53 +109,36 @@ impl History {
     /// Drops the versions that only revisions before `oldest` need. It takes time for each event since the last compaction.
     pub fn compact(&mut self, oldest: Revision) {
         let passed = self.chunks.from((self.compacted, 0)).take_while(|version| version.0.modified < oldest);
-        for passed in Vec::from_iter(passed.cloned()) {
-            let Some(versions) = self.by_key.get_mut(&passed.0.key) else { continue };
-            let is_needless = |first: &mut Arc<Version>| {
-                first.position() < passed.position() || first.position() == passed.position() && first.0.is_deletion()
-            };
-            while let Some(first) = versions.pop_front_if(is_needless) {
-                self.past_bytes -= first.0.bytes();
-                self.chunks.remove(&first);
-            }
-            if versions.is_empty() {
-                self.by_key.remove(&passed.0.key);
-            } else if versions.capacity() >= 4 * versions.len() {
-                versions.shrink_to_fit();
-            }
+        for versions in Vec::from_iter(passed.cloned()).chunk_by(|one, other| one.0.modified == other.0.modified) {
+            let events = versions.iter().map(|version| self.pass(version)).collect();
+            self.dropped.push(versions[0].0.modified, events);
         }
         self.compacted = oldest;
     }
 
-    /// The next page for each of the first watches, as far as one answer goes.
-    pub fn pages(&self, wants: &[Want]) -> Vec<Result<Page, Error>> {
-        let (mut pages, mut bytes, mut looks) = (Vec::new(), 0, 0);
-        for want in wants {
-            if bytes >= PAGES_AT_ONCE * PAGE_BYTES || looks >= PAGES_AT_ONCE * PAGE_LOOKS {
-                break;
-            }
-            let is_kept = want.from.0 >= self.compacted || mutants::is_on("objects/watch-skips-compacted-events");
-            pages.push(if is_kept { Ok(self.page(want, &mut bytes, &mut looks)) } else { Err(self.too_old(want.from.0)) });
+    /// Drops the version before this one, and a deletion itself.
+    fn pass(&mut self, passed: &Arc<Version>) -> Written {
+        let Some(versions) = self.by_key.get_mut(&passed.0.key) else { return (Arc::clone(passed), None) };
+        let replaced = versions.pop_front_if(|first| first.position() < passed.position());
+        for needless in replaced.iter().chain(&versions.pop_front_if(|first| first.0.is_deletion())) {
+            self.past_bytes -= needless.0.bytes();
+            self.chunks.remove(needless);
         }
-        pages
+        if versions.is_empty() {
+            self.by_key.remove(&passed.0.key);
+        } else if versions.capacity() >= 4 * versions.len() {
+            versions.shrink_to_fit();
+        }
+        (Arc::clone(passed), replaced)
     }
 
-    fn page(&self, want: &Want, bytes: &mut u64, looks: &mut u64) -> Page {
-        let (mut events, bytes_max, looks_max) = (Vec::new(), *bytes + PAGE_BYTES, *looks + PAGE_LOOKS);
-        for version in self.chunks.from(want.from) {
-            let item = &version.0;
-            if *bytes >= bytes_max || *looks >= looks_max {
-                return Page { events, next: version.position(), is_last: false };
-            }
-            *looks += 1;
-            if want.keys.contains(&item.key) {
-                let before = Revision(item.modified.0.saturating_sub(1));
-                let previous = want.with_previous.then(|| item_at(self.by_key.get(&item.key)?, before)).flatten();
-                *bytes += item.bytes() + previous.map_or(0, Item::bytes);
-                events.push(Event { item: item.clone(), previous: previous.cloned() });
-            }
+    /// Goes on at a later revision. No read and no watch gets across the gap.
+    pub fn jump_to(&mut self, revision: Revision) {
+        self.revision = revision;
+        self.compact(revision);
+        if !mutants::is_on("objects/watch-crosses-a-restore") {
+            self.dropped = Dropped::default();
         }
-        Page { events, next: want.from.max((self.revision.next(), 0)), is_last: true }
     }
 }
 

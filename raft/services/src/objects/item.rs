@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::limits::ITEM_BYTES;
 
-/// The number of a state of the store. An empty store has revision 1, and each change adds one.
+/// The number of a state of the store. An empty store has revision 1, and each change adds one. It jumps at a restore.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Revision(pub u64);
@@ -27,7 +27,7 @@ impl fmt::Display for Revision {
     }
 }
 
-/// The id of a lease. No id is used twice.
+/// The id of a lease. No id is used twice, also after a restore.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct LeaseId(pub u64);

@@ -57,6 +57,26 @@ impl Keys {
         }
     }
 
+    /// The lower bound.
+    pub(super) const fn first(&self) -> &Bytes {
+        let (Self::One(first) | Self::Between(first, _) | Self::From(first)) = self;
+        first
+    }
+
+    /// Returns whether either range begins within the other one.
+    pub(super) fn overlaps(&self, other: &Self) -> bool {
+        self.contains(other.first()) || other.contains(self.first())
+    }
+
+    /// A prefix of all these keys.
+    pub(super) fn stem(&self) -> Bytes {
+        match self {
+            Self::Between(first, end) if *self != Self::prefix(first) => first.slice(..shared_length(first, end)),
+            Self::One(first) | Self::Between(first, _) => first.clone(),
+            Self::From(_) => Bytes::new(),
+        }
+    }
+
     /// The keys that are left when a walk has passed one of them.
     pub(super) fn beyond(self, passed: &[u8], is_reversed: bool) -> Self {
         let next = || Bytes::from([passed, &[0]].concat());
@@ -81,6 +101,11 @@ impl<T: AsRef<[u8]>> From<T> for Keys {
     fn from(key: T) -> Self {
         Self::One(copy(key))
     }
+}
+
+/// The length of the longest prefix of both keys.
+pub(super) fn shared_length(one: &[u8], other: &[u8]) -> usize {
+    one.iter().zip(other).take_while(|(one, other)| one == other).count()
 }
 
 pub(super) fn copy(bytes: impl AsRef<[u8]>) -> Bytes {

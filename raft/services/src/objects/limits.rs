@@ -30,7 +30,7 @@ pub const TTL_MIN: Duration = Duration::from_millis(100);
 /// The longest time to live of a lease.
 pub const TTL_MAX: Duration = Duration::from_secs(365 * 24 * 3_600);
 
-/// The limits that the cluster keeps in its state. [`Store::configure`](super::Store::configure) changes them.
+/// The limits that the cluster keeps in its state. [`Store::configure`](super::Store::configure) replaces them all.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Settings {

@@ -1,5 +1,6 @@
 //! The state machine of the store: its commands, and its snapshots.
 //!
+//! Each command of version 1 keeps its bytes and its effect, so older members and clients take part. Version 2 only adds commands.
 //! Not here: transactions ([`super::transact`]).
 
 use std::sync::Arc;
@@ -8,15 +9,18 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, Serializer};
 use squall_raft::server::env::Env;
-use squall_raft::{Applying, Machine, Raft};
+use squall_raft::{Applying, Epoch, Machine, Raft};
 
 use super::chunks::Version;
 use super::error::{Error, Part};
-use super::history::{History, Page, Want};
+use super::history::History;
 use super::item::{LeaseId, Revision, bytes_of};
+use super::keys::Keys;
 use super::leases::{Granted, Leases, check_ttl};
 use super::limits::{ANSWER_BYTES_MAX, ITEM_BYTES, Settings, at_most};
-use super::txn::{Committed, Txn};
+use super::pages::{Page, Want};
+use super::table::Coverage;
+use super::txn::{Committed, Txn, is_default};
 use crate::mutants;
 
 /// The leases in one piece of a snapshot.
@@ -29,6 +33,9 @@ pub struct Objects {
     pub(super) settings: Settings,
     pub(super) history: History,
     pub(super) leases: Leases,
+    pub(super) coverage: Coverage,
+    /// The cluster that the last restore has begun.
+    pub(super) epoch: Option<u64>,
 }
 
 /// A command or query of [`Objects`]. Each is a method of [`Store`](super::Store).
@@ -47,6 +54,32 @@ pub enum Command {
     Lease(LeaseId),
     Usage,
     Pull(Vec<Want>),
+    /// A transaction whose deletions make room for its puts.
+    Exchange(Txn),
+    SetQuota(u64),
+    SetHistory {
+        revisions: u64,
+        bytes: u64,
+    },
+    Tick {
+        from_ns: u64,
+        to_ns: u64,
+        stamp: u64,
+    },
+    Restored {
+        cluster: u64,
+        began_us: u64,
+    },
+    Follow {
+        wants: Vec<Want>,
+        are_current: bool,
+    },
+    Touched(Revision),
+    Unindexed {
+        index: Bytes,
+        keys: Keys,
+        revision: Revision,
+    },
 }
 
 /// The answer to a [`Command`].
@@ -60,6 +93,10 @@ pub enum Answer {
     Lease(LeaseInfo),
     Usage(Usage),
     Pages(Vec<Result<Page, Error>>),
+    Ticked(bool),
+    /// The keys with events before this revision; `None` stands for all keys.
+    Touched(Option<Vec<Keys>>, Revision),
+    Keys(Vec<Bytes>),
 }
 
 /// A lease as the store has it.
@@ -96,9 +133,23 @@ impl Machine for Objects {
     type Command = Command;
     type Answer = Result<Answer, Error>;
 
-    fn apply(&mut self, command: Command, _: &Applying) -> Self::Answer {
+    const VERSION: u32 = 2;
+
+    fn version_of(command: &Command) -> u32 {
+        use Command::{Compact, Configure, Expire, Grant, Lease, Pull, Renew, Revoke, Txn, Usage};
         match command {
-            Command::Txn(txn) => return self.transact(txn).map(Answer::Txn),
+            Txn(_) | Compact(_) | Configure(_) | Grant(_) | Renew(_) | Revoke(_) | Expire(_) | Lease(_) | Usage | Pull(_) => 1,
+            _ => 2,
+        }
+    }
+
+    fn after_restore(epoch: &Epoch) -> Option<Command> {
+        Some(Command::Restored { cluster: epoch.cluster.0, began_us: epoch.began.as_micros().try_into().unwrap_or_default() })
+    }
+
+    fn apply(&mut self, command: Command, at: &Applying) -> Self::Answer {
+        match command {
+            Command::Txn(txn) | Command::Exchange(txn) => return self.transact(txn, at.version).map(Answer::Txn),
             Command::Grant(ttl) => {
                 check_ttl(ttl)?;
                 self.has_room(ITEM_BYTES)?;
@@ -111,13 +162,25 @@ impl Machine for Objects {
                 self.history.compact(oldest);
             }
             Command::Configure(settings) => self.settings = settings,
+            Command::SetQuota(bytes) if mutants::is_on("objects/quota-resets-the-history") => {
+                self.settings = Settings::default().with_quota(bytes);
+            }
+            Command::SetQuota(bytes) => self.settings = self.settings.with_quota(bytes),
+            Command::SetHistory { revisions, bytes } => self.settings = self.settings.with_history(revisions, bytes),
+            Command::Tick { from_ns, to_ns, stamp } => return Ok(Answer::Ticked(self.leases.tick(from_ns, to_ns, stamp))),
+            Command::Restored { cluster, began_us } => self.begin_epoch(cluster, began_us),
             Command::Revoke(id) => self.end_lease(id)?,
             Command::Expire(stamps) => {
                 for stamp in stamps {
                     self.leases.by_stamp.get(&stamp).map(|lease| lease.id).map_or(Ok(()), |id| self.end_lease(id))?;
                 }
             }
-            Command::Lease(_) | Command::Usage | Command::Pull(_) => return self.query(command).expect("these are queries"),
+            // The answer to a command must not depend on the events that this member has dropped.
+            Command::Follow { wants, .. } => return Ok(Answer::Pages(self.history.pull(&wants))),
+            Command::Touched(from) => return Ok(Answer::Touched(None, from)),
+            Command::Lease(_) | Command::Usage | Command::Pull(_) | Command::Unindexed { .. } => {
+                return self.query(command).expect("these are queries");
+            }
         }
         Ok(Answer::Done(self.commit()))
     }
@@ -127,7 +190,10 @@ impl Machine for Objects {
             Command::Txn(txn) if txn.is_read() => self.look(&txn).map(Answer::Txn),
             Command::Lease(id) => self.lease(id).map(Answer::Lease),
             Command::Usage => Ok(Answer::Usage(self.usage())),
-            Command::Pull(wants) => Ok(Answer::Pages(self.history.pages(&wants))),
+            Command::Pull(wants) => Ok(Answer::Pages(self.history.pull(&wants))),
+            Command::Follow { wants, are_current } => Ok(Answer::Pages(self.history.follow(&wants, are_current))),
+            Command::Touched(from) => Ok(Answer::Touched(self.history.touched(from), self.history.revision.next())),
+            Command::Unindexed { index, keys, revision } => self.unindexed(&index, &keys, revision).map(Answer::Keys),
             _ => return None,
         })
     }
@@ -135,7 +201,8 @@ impl Machine for Objects {
     /// The leases come first, so that each key finds its lease. Each piece has the counters.
     fn pieces(&self) -> Vec<Self> {
         let empty = || {
-            let mut piece = Self { settings: self.settings, ..Self::default() };
+            let mut piece = Self { settings: self.settings, epoch: self.epoch, ..Self::default() };
+            piece.leases.clock_ns = self.leases.clock_ns;
             (piece.history.revision, piece.history.compacted) = (self.history.revision, self.history.compacted);
             piece.leases.stamp = if mutants::is_on("objects/snapshot-forgets-the-stamp") { 0 } else { self.leases.stamp };
             piece
@@ -167,7 +234,7 @@ impl Objects {
     /// The figures of this state.
     #[must_use]
     pub fn usage(&self) -> Usage {
-        let Self { settings, history, leases } = self;
+        let Self { settings, history, leases, .. } = self;
         Usage {
             revision: history.revision,
             oldest: history.compacted.max(Revision(1)),
@@ -187,13 +254,14 @@ impl Objects {
 
     /// Deletes the keys of a lease in one revision.
     fn end_lease(&mut self, id: LeaseId) -> Result<(), Error> {
+        let past_bytes = self.history.past_bytes;
         self.leases.remove(id)?.into_iter().for_each(|key| drop(self.delete(key)));
-        self.commit();
+        self.commit_since(past_bytes);
         Ok(())
     }
 
     fn saved(&self) -> Saved {
-        let Self { settings, history, leases } = self;
+        let Self { settings, history, leases, .. } = self;
         Saved {
             settings: *settings,
             revision: history.revision,
@@ -201,10 +269,14 @@ impl Objects {
             stamp: leases.stamp,
             leases: leases.by_stamp.values().copied().collect(),
             versions: history.chunks.from((Revision(0), 0)).cloned().collect(),
+            clock_ns: leases.clock_ns,
+            epoch: self.epoch,
         }
     }
 
-    fn restore(&mut self, Saved { settings, revision, compacted, stamp, leases, versions }: Saved) -> Result<(), String> {
+    fn restore(&mut self, saved: Saved) -> Result<(), String> {
+        let Saved { settings, revision, compacted, stamp, leases, versions, clock_ns, epoch } = saved;
+        (self.leases.clock_ns, self.epoch) = (clock_ns, epoch);
         (self.settings, self.history.revision, self.history.compacted, self.leases.stamp) =
             (settings, revision, compacted, stamp);
         leases.into_iter().for_each(|lease| self.leases.insert(lease));
@@ -228,6 +300,10 @@ struct Saved {
     stamp: u64,
     leases: Vec<Granted>,
     versions: Vec<Arc<Version>>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    clock_ns: u64,
+    #[serde(default, skip_serializing_if = "is_default")]
+    epoch: Option<u64>,
 }
 
 impl Serialize for Objects {

@@ -4,35 +4,39 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use squall_raft::node::request::Refused;
 use squall_raft::server::cluster::Addresses;
 use squall_raft::server::env::Env;
 use squall_raft::server::network::Standard;
 use squall_raft::types::LocalTime;
-use squall_raft::{ClusterClient, Raft};
+use squall_raft::{ClusterClient, Consistency, Failure, LogIndex, Machine as _, Raft};
 
 use super::error::Error;
-use super::expiry::nanos;
 use super::item::{Item, LeaseId, Revision};
 use super::keys::Keys;
-use super::leases::check_ttl;
+use super::leases::{check_ttl, nanos};
 use super::limits::Settings;
 use super::machine::{Answer, Command, LeaseInfo, Objects, Usage};
 use super::pump::Pump;
+use super::table::Scans;
 use super::txn::{Committed, Found, Op, Outcome, Range, Txn};
 use super::watch::Watch;
 use crate::link::{Link, other_answer};
+use crate::mutants;
 
 /// The pause before a renewal that has failed is repeated.
 const PAUSE_NS: u64 = 20_000_000;
 
 /// A client of the store. Clones are cheap, and share their connections.
 ///
-/// Each change takes effect exactly once, and each read is linearizable. A call has a [time limit](Self::within), and its future
-/// may be dropped at any time.
+/// Each change takes effect exactly once, and each read is linearizable unless it is [local](Self::local). A call has a
+/// [time limit](Self::within), and its future may be dropped at any time.
 #[derive(Clone)]
 pub struct Store<E: Env = Standard> {
     link: Link<Objects, E>,
     pump: Arc<Pump<E>>,
+    pub(super) scans: Arc<Scans>,
+    is_local: bool,
 }
 
 /// A lease, and the time until which its holder can rely on it.
@@ -91,19 +95,62 @@ impl<E: Env> Store<E> {
     }
 
     fn of(link: Link<Objects, E>) -> Self {
-        Self { pump: Arc::new(Pump::new(link.clone())), link }
+        Self { pump: Arc::new(Pump::new(link.clone())), link, scans: Arc::default(), is_local: false }
     }
 
     /// The same store with another time limit for each request. Default 10 s.
     #[must_use]
     pub fn within(&self, limit: Duration) -> Self {
-        Self { link: self.link.within(limit), pump: Arc::clone(&self.pump) }
+        Self { link: self.link.within(limit), ..self.clone() }
+    }
+
+    /// The same store with reads that need no quorum, and may be old. Within a member they read its own copy, and elsewhere that
+    /// of any member. They never go back in time. Changes work as before.
+    #[must_use]
+    pub fn local(&self) -> Self {
+        Self { is_local: true, ..self.clone() }
+    }
+
+    pub(super) fn linearizable(&self) -> Self {
+        Self { is_local: false, ..self.clone() }
     }
 
     /// The client below the store, which has the operator's calls.
     #[must_use]
     pub const fn cluster(&self) -> &ClusterClient<E> {
         &self.link.client
+    }
+
+    pub(super) async fn read(&self, query: Command) -> Result<Answer, Error> {
+        if !self.is_local && !mutants::is_on("objects/each-read-is-local") {
+            return self.link.read(query).await?;
+        }
+        if let Some(member) = &self.link.member {
+            return member
+                .read_with(Consistency::Local, |objects| objects.query(query))
+                .await?
+                .unwrap_or_else(|| Err(other_answer()));
+        }
+        // The first entry is never waited for, so this is the last one that the client has seen.
+        let seen = self.cluster().wait_applied(LogIndex(0)).await?;
+        self.cluster().read_at_least::<Objects>(seen, query).await?.answer
+    }
+
+    /// Carries out a command of version 2. Returns `None` if a member is older.
+    async fn apply_if_upgraded(&self, command: Command) -> Result<Option<Answer>, Error> {
+        match self.link.apply(command).await {
+            Err(Failure::Refused(Refused::Unreadable)) => Ok(None),
+            answer => answer?.map(Some),
+        }
+    }
+
+    /// Sends a transaction in version 1, which all members read, and in version 2 only if that can help.
+    async fn write(&self, txn: Txn) -> Result<Answer, Error> {
+        let copy = (txn.deletes_and_puts() && !mutants::is_on("objects/quota-ignores-deletions")).then(|| txn.clone());
+        match (self.link.apply(Command::Txn(txn)).await?, copy) {
+            (Err(full @ Error::Quota { .. }), Some(txn)) => self.apply_if_upgraded(Command::Exchange(txn)).await?.ok_or(full),
+            (answer, _) => answer,
+        }
     }
 
     async fn change(&self, command: Command) -> Result<Revision, Error> {
@@ -116,9 +163,8 @@ impl<E: Env> Store<E> {
     /// Carries out a transaction. One that only reads does not pass through the log.
     pub async fn txn(&self, txn: Txn) -> Result<Committed, Error> {
         txn.check()?;
-        let answer =
-            if txn.is_read() { self.link.read(Command::Txn(txn)).await? } else { self.link.apply(Command::Txn(txn)).await? };
-        if let Answer::Txn(committed) = answer? { Ok(committed) } else { Err(other_answer()) }
+        let answer = if txn.is_read() { self.read(Command::Txn(txn)).await? } else { self.write(txn).await? };
+        if let Answer::Txn(committed) = answer { Ok(committed) } else { Err(other_answer()) }
     }
 
     /// Sets the value of a key, and returns the new revision.
@@ -183,13 +229,14 @@ impl<E: Env> Store<E> {
 
     /// Waits until a key exists, and returns its item. It has no time limit.
     pub async fn wait_for(&self, key: impl AsRef<[u8]>) -> Result<Item, Error> {
+        let mut found = self.range(Range::new(&key)).await?;
         loop {
-            let mut found = self.range(Range::new(&key)).await?;
             if let Some(item) = found.items.pop() {
                 return Ok(item);
             }
             match self.watch(&key, found.revision.next()).next().await {
-                Ok(_) | Err(Error::Compacted { .. }) => {}
+                // A local copy may lack the event.
+                Ok(_) | Err(Error::Compacted { .. }) => found = self.linearizable().range(Range::new(&key)).await?,
                 Err(other) => return Err(other),
             }
         }
@@ -202,10 +249,27 @@ impl<E: Env> Store<E> {
 
     /// The revisions, the size and the limits of the store.
     pub async fn usage(&self) -> Result<Usage, Error> {
-        if let Answer::Usage(usage) = self.link.read(Command::Usage).await?? { Ok(usage) } else { Err(other_answer()) }
+        if let Answer::Usage(usage) = self.read(Command::Usage).await? { Ok(usage) } else { Err(other_answer()) }
     }
 
-    /// Changes the limits for all members.
+    /// Changes the quota for all members, and keeps the other limits.
+    pub async fn set_quota(&self, bytes: u64) -> Result<(), Error> {
+        self.set(Command::SetQuota(bytes), |settings| settings.with_quota(bytes)).await
+    }
+
+    /// Changes the limits of the history for all members, and keeps the quota.
+    pub async fn set_history(&self, revisions: u64, bytes: u64) -> Result<(), Error> {
+        self.set(Command::SetHistory { revisions, bytes }, |settings| settings.with_history(revisions, bytes)).await
+    }
+
+    async fn set(&self, command: Command, change: impl FnOnce(Settings) -> Settings) -> Result<(), Error> {
+        match self.apply_if_upgraded(command).await? {
+            Some(_) => Ok(()),
+            None => self.configure(change(self.linearizable().usage().await?.settings)).await,
+        }
+    }
+
+    /// Replaces all limits for all members. [`Self::set_quota`] and [`Self::set_history`] change single ones.
     pub async fn configure(&self, settings: Settings) -> Result<(), Error> {
         self.change(Command::Configure(settings)).await.map(drop)
     }
@@ -227,6 +291,7 @@ impl<E: Env> Store<E> {
     async fn lease_by(&self, command: Command) -> Result<Lease, Error> {
         let sent = self.cluster().env().now();
         if let Answer::Granted(id, ttl) = self.link.apply(command).await?? {
+            let sent = if mutants::is_on("objects/holder-counts-from-the-answer") { self.cluster().env().now() } else { sent };
             Ok(Lease { id, ttl, sent })
         } else {
             Err(other_answer())
@@ -234,7 +299,8 @@ impl<E: Env> Store<E> {
     }
 
     /// Renews a lease of this client after each third of its time to live, as long as the future is polled. It returns before the
-    /// lease can expire, with [`Error::LeaseLost`]. It also returns when a renewal finds that the lease was revoked.
+    /// lease can expire, with [`Error::LeaseLost`]. It also returns when a renewal finds that the lease was revoked, or that
+    /// another cluster has replaced this one.
     pub async fn keep_alive(&self, mut lease: Lease) -> Error {
         let env = self.cluster().env();
         loop {
@@ -242,15 +308,18 @@ impl<E: Env> Store<E> {
                 env.sleep_until(lease.sent.plus_ns(nanos(lease.ttl) / 3)).await;
                 loop {
                     match self.renew(lease.id).await {
+                        Err(Error::Cluster(Failure::NoMember(_))) => return Err(Error::LeaseLost(lease.id)),
                         Err(Error::Cluster(_)) => env.sleep_until(env.now().plus_ns(PAUSE_NS)).await,
                         answered => return answered,
                     }
                 }
             };
+            let lasts = if mutants::is_on("objects/holder-is-told-late") { 2 * lease.ttl } else { lease.ttl };
             lease = tokio::select! {
                 biased;
-                () = env.sleep_until(lease.sent.plus_ns(nanos(lease.ttl))) => return Error::LeaseLost(lease.id),
+                () = env.sleep_until(lease.sent.plus_ns(nanos(lasts))) => return Error::LeaseLost(lease.id),
                 renewed = renewal => match renewed {
+                    Ok(_) if mutants::is_on("objects/holder-forgets-its-renewal") => lease,
                     Ok(renewed) => renewed,
                     Err(error) => return error,
                 },
@@ -265,6 +334,6 @@ impl<E: Env> Store<E> {
 
     /// The time to live and the keys of a lease.
     pub async fn lease(&self, lease: LeaseId) -> Result<LeaseInfo, Error> {
-        if let Answer::Lease(info) = self.link.read(Command::Lease(lease)).await?? { Ok(info) } else { Err(other_answer()) }
+        if let Answer::Lease(info) = self.read(Command::Lease(lease)).await? { Ok(info) } else { Err(other_answer()) }
     }
 }

@@ -1,9 +1,11 @@
 //! Carries out transactions. All that can fail is checked before the first key changes.
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use squall_raft::Machine as _;
 
 use super::chunks::Version;
 use super::error::{Error, Part};
@@ -14,8 +16,8 @@ use super::txn::{Committed, Condition, Found, Op, Outcome, Range, Relation, Targ
 use crate::mutants;
 
 impl Objects {
-    pub(super) fn transact(&mut self, txn: Txn) -> Result<Committed, Error> {
-        let (succeeded, mut room) = self.admit(&txn)?;
+    pub(super) fn transact(&mut self, txn: Txn, version: u32) -> Result<Committed, Error> {
+        let ((succeeded, mut room), past_bytes) = (self.admit(&txn, version)?, self.history.past_bytes);
         let ops = if succeeded { txn.then } else { txn.otherwise };
         let wanted = |replaced: Option<Arc<Version>>| replaced.filter(|_| txn.with_previous).map(|version| version.0.clone());
         let carry_out = |op| match op {
@@ -28,23 +30,23 @@ impl Objects {
             read => self.read(&read, &mut room),
         };
         let outcomes = ops.into_iter().map(carry_out).collect();
-        Ok(Committed { succeeded, outcomes, revision: self.commit() })
+        Ok(Committed { succeeded, outcomes, revision: self.commit_since(past_bytes) })
     }
 
     /// The same for a transaction that only reads.
     pub(super) fn look(&self, txn: &Txn) -> Result<Committed, Error> {
-        let (succeeded, mut room) = self.admit(txn)?;
+        let (succeeded, mut room) = self.admit(txn, Self::VERSION)?;
         let outcomes = if succeeded { &txn.then } else { &txn.otherwise }.iter().map(|op| self.read(op, &mut room)).collect();
         Ok(Committed { revision: self.history.revision, succeeded, outcomes })
     }
 
     /// Returns whether the conditions hold, and the bytes of the answer that are left for ranges.
-    fn admit(&self, txn: &Txn) -> Result<(bool, u64), Error> {
+    fn admit(&self, txn: &Txn, version: u32) -> Result<(bool, u64), Error> {
         txn.check()?;
         let succeeded = txn.when.iter().all(|condition| self.holds(condition));
         let (mut added, mut replaced, mut deleted) = (0, 0, 0);
-        let mut revisions = Ok(());
-        for op in if succeeded { &txn.then } else { &txn.otherwise } {
+        let (ops, mut revisions) = (if succeeded { &txn.then } else { &txn.otherwise }, Ok(()));
+        for op in ops {
             match op {
                 Op::Put { key, value, lease } => {
                     lease.map(|lease| self.leases.get(lease)).transpose()?;
@@ -60,10 +62,22 @@ impl Objects {
         }
         // A missing lease is told first, as in etcd.
         revisions?;
-        self.has_room(added.saturating_sub(replaced))?;
+        let growth = added.saturating_sub(replaced);
+        self.has_room(if version > 1 { self.less_deletions(growth, ops) } else { growth })?;
         let previous = if txn.with_previous { replaced + deleted } else { 0 };
         at_most(Part::Answer, previous, ANSWER_BYTES_MAX)?;
         Ok((succeeded, ANSWER_BYTES_MAX - previous))
+    }
+
+    /// Subtracts each deleted item once.
+    fn less_deletions(&self, mut bytes: u64, ops: &[Op]) -> u64 {
+        let (ranges, mut seen) =
+            (ops.iter().filter_map(|op| if let Op::Delete(keys) = op { Some(keys) } else { None }), BTreeSet::new());
+        let mut items = ranges.flat_map(|keys| self.history.range(keys, None)).filter(|item| seen.insert(&item.key));
+        while let Some(item) = items.next().filter(|_| bytes > 0) {
+            bytes = bytes.saturating_sub(item.bytes());
+        }
+        bytes
     }
 
     /// Checks that the store may grow by so many bytes.
@@ -136,6 +150,7 @@ impl Objects {
     /// Adds a version, which is new or comes from a snapshot. Returns the one that it replaces.
     pub(super) fn add(&mut self, version: Arc<Version>) -> Option<Arc<Version>> {
         let replaced = self.history.push(Arc::clone(&version));
+        self.coverage.note(&version.0);
         self.leases.move_key(&version.0.key, replaced.as_ref().and_then(|replaced| replaced.0.lease), version.0.lease);
         replaced
     }
@@ -143,6 +158,14 @@ impl Objects {
     /// The revision that includes the changes under way.
     fn newest(&self) -> Revision {
         self.history.chunks.last().map_or(self.history.revision, |(revision, _)| revision.max(self.history.revision))
+    }
+
+    /// Commits the changes that began at so many past bytes, and notes whether they were large.
+    pub(super) fn commit_since(&mut self, past_bytes: u64) -> Revision {
+        if self.history.past_bytes - past_bytes > self.settings.history_bytes / 2 {
+            self.history.dropped.last_large = self.newest();
+        }
+        self.commit()
     }
 
     /// Ends the changes under way, compacts by the settings, and returns the revision.

@@ -69,6 +69,11 @@ impl Txn {
         self.then.iter().chain(&self.otherwise).all(|op| matches!(op, Op::Range(_) | Op::Count(_)))
     }
 
+    pub(super) fn deletes_and_puts(&self) -> bool {
+        let has = |kind: fn(&Op) -> bool| self.then.iter().chain(&self.otherwise).any(kind);
+        has(|op| matches!(op, Op::Delete(_))) && has(|op| matches!(op, Op::Put { .. }))
+    }
+
     /// Finds the mistakes that need no state. The client calls it, and each member again.
     pub(super) fn check(&self) -> Result<(), Error> {
         for count in [self.when.len(), self.then.len(), self.otherwise.len()] {
@@ -120,7 +125,7 @@ fn check_duplicates(ops: &[Op]) -> Result<(), Error> {
     put_twice.or_else(|| ops.iter().find_map(deleted)).map_or(Ok(()), |key| Err(Error::DuplicateKey { key: copy(key) }))
 }
 
-fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+pub(super) fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 

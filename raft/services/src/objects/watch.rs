@@ -13,11 +13,12 @@ use squall_raft::{Failure, LogIndex};
 use tokio::sync::oneshot;
 
 use super::error::Error;
-use super::history::Want;
 use super::item::{Change, Event, Revision};
 use super::keys::Keys;
+use super::pages::Want;
 use super::pump::{Delivered, Pump};
 use super::txn::check_keys;
+use crate::mutants;
 
 /// The changes of some keys, in the order of their revisions. It misses and repeats none, and waits while no member can be reached.
 ///
@@ -47,8 +48,8 @@ impl<E: Env> Watch<E> {
     /// Waits for the next change. It has no time limit, and its future may be dropped without losing a change.
     ///
     /// # Errors
-    /// [`Error::Compacted`] if the next revision is no longer kept, or the reason why the member of
-    /// [`Store::at`](super::Store::at) has ended. Each later call returns the same error.
+    /// [`Error::Compacted`] if the next revision is no longer kept, [`Failure::NoMember`] if another cluster has replaced this
+    /// one, or the reason why the member of [`Store::at`](super::Store::at) has ended. Each later call returns the same error.
     pub async fn next(&mut self) -> Result<Change, Error> {
         poll_fn(|context| self.poll_change(context)).await
     }
@@ -67,7 +68,7 @@ impl<E: Env> Watch<E> {
                 }
             } else if let Some(change) = next {
                 self.read += 1;
-                if change.revision < self.want.from.0 {
+                if change.revision < self.want.from.0 || mutants::is_on("objects/watch-splits-a-revision") {
                     return Poll::Ready(Ok(change.clone()));
                 }
                 self.begun = change.events.to_vec();
@@ -77,6 +78,9 @@ impl<E: Env> Watch<E> {
             let delivered = ready!(Pin::new(coming).poll(context)).unwrap_or(Err(Failure::Stopped.into()));
             self.coming = delivered.map(|page| {
                 (self.changes, self.read, self.want.from) = (page.changes, 0, page.next);
+                if mutants::is_on("objects/watch-skips-a-revision") {
+                    self.want.from.0 = page.next.0.next();
+                }
                 self.pump.ask(self.want.clone(), page.needs)
             });
         }
@@ -100,7 +104,7 @@ impl<E: Env> Drop for Watch<E> {
     fn drop(&mut self) {
         if let Ok(coming) = &mut self.coming {
             coming.close();
-            self.pump.changed.notify_one();
+            self.pump.note_drop();
         }
     }
 }

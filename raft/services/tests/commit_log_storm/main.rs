@@ -1,26 +1,59 @@
-//! The distributed log under the storm. Each member keeps its records in short segments on a disk that loses power.
+//! The distributed log under the storm. Each member keeps its records in short segments on a disk that loses power, fills up and rots.
+
+mod clients;
+mod replicators;
 
 use std::process::ExitCode;
 
 use bytes::Bytes;
+use squall_raft::process::{DiskError, DiskOp, DiskReply};
+use squall_raft::server::files::Disk;
 use squall_services::commit_log::{Answer, Command, CommitLog, Error, LogOptions};
-use squall_sim::{Draw, Storm};
+use squall_sim::{Draw, Storm, Volume};
+
+use self::clients::{Client, excused};
 
 fn main() -> ExitCode {
-    Storm::<CommitLog>::on_disk("commit-log", |volume| CommitLog::open_on(volume, LogOptions::new().segment_bytes(2_048)))
-        .scenarios("tests/commit_log_storm/records.ron")
-        .bundled(["general", "snapshots/databases"])
-        .operation("Append", |draw| Command::Append((0..draw.between(0, 6)).map(|_| record(draw)).collect()))
-        .operation("Truncate", |draw| Command::Truncate(offset(draw) / 2))
-        .operation("Retain", |draw| Command::Retain(draw.pick(&[None, None, Some(8_000), Some(2_000), Some(300)])))
-        .operation("Read", |draw| Command::Read { from: offset(draw), records_max: draw.pick(&[1, 3, 20]) })
-        .check("offsets", Records::default(), Records::check)
-        .mark(
-            "records_read",
-            |_, answer| matches!(answer, Ok(Answer::Records(records, all)) if records.len() > 1 && all.start > 0),
-        )
-        .mark("record_gone", |_, answer| matches!(answer, Err(Error::OutOfRange { offset, range }) if *offset < range.start))
-        .main()
+    Storm::<CommitLog>::on_disk("commit-log", |volume| {
+        CommitLog::open_on(Reticent(volume), LogOptions::new().segment_bytes(2_048))
+    })
+    .scenarios("tests/commit_log_storm/scenarios")
+    .bundled(["general"])
+    .operation("Append", |draw| Command::Append((0..draw.between(0, 6)).map(|_| record(draw)).collect()))
+    .operation("Truncate", |draw| Command::Truncate(offset(draw) / 2))
+    .operation("Retain", |draw| Command::Retain(draw.pick(&[None, None, Some(8_000), Some(2_000), Some(300)])))
+    .operation("Read", |draw| Command::Read { from: offset(draw), records_max: draw.pick(&[1, 3, 20]) })
+    .client("Produce", async |raft, cx| excused(async { clients::produce(Client::at(&raft)?, cx).await }.await))
+    .client("Consume", async |raft, cx| excused(async { clients::consume(Client::at(&raft)?, cx).await }.await))
+    .client("MakeRoom", async |raft, cx| excused(async { clients::make_room(Client::at(&raft)?, cx).await }.await))
+    .remote_client("ProduceRemotely", async |client, cx| excused(clients::produce(Client::over(client), cx).await))
+    .remote_client("ConsumeRemotely", async |client, cx| excused(clients::consume(Client::over(client), cx).await))
+    .remote_client("Resume", async |client, cx| excused(clients::resume(Client::over(client), cx).await))
+    .remote_client("Linger", async |client, cx| excused(clients::linger(Client::over(client), cx).await))
+    .remote_client("Cut", async |client, cx| excused(clients::truncate(Client::over(client), cx).await))
+    .remote_client("BackUp", async |client, cx| excused(clients::back_up(Client::over(client), cx).await))
+    .client("Replicate", replicators::replicate)
+    .internal("Restored")
+    .task("recovery", clients::recover)
+    .rule("each record has one offset, and a refused one has none", clients::has_one_offset)
+    .check("offsets", Records::default(), Records::check)
+    .mark("records_read", |_, answer| matches!(answer, Ok(Answer::Records(records, all)) if records.len() > 1 && all.start > 0))
+    .mark("record_gone", |_, answer| matches!(answer, Err(Error::OutOfRange { offset, range }) if *offset < range.start))
+    .main()
+}
+
+/// Half of the full volumes do not tell their room, so that only a failed write shows it.
+#[derive(Clone)]
+struct Reticent(Volume);
+
+impl Disk for Reticent {
+    fn execute(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError> {
+        self.0.execute(op)
+    }
+
+    fn room(&self) -> Option<(u64, u64)> {
+        self.0.room().filter(|(_, all)| all.is_multiple_of(2))
+    }
 }
 
 fn record(draw: &mut Draw) -> Bytes {

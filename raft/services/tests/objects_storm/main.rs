@@ -1,89 +1,90 @@
-//! The object store under the storm.
+//! The object store under the storm: its state machine, its timers, and its public client within members and outside.
 //!
-//! `Pull` is the request behind a watch. `Expire` is the command of a member whose timer has ended, which may come at any time here.
+//! `commands` and `model` judge the log. The other modules are clients, which judge what they see. Those of `leases` rely on the
+//! manual's bound for clocks, so a scenario must keep to it.
 
+mod commands;
+mod leases;
+mod limits;
 mod model;
+mod released;
+mod restores;
+mod tables;
+mod watches;
 
 use std::process::ExitCode;
 use std::time::Duration;
 
-use squall_services::objects::{
-    Answer, Command, Condition, Error, Keys, LeaseId, Objects, Op, Range, Revision, Settings, Target, Txn, Want,
-};
-use squall_sim::{Draw, Storm};
+use squall_raft::node::request::Refused;
+use squall_raft::{Failure, Machine as _, Status};
+use squall_services::objects::{Error, Objects};
+use squall_sim::{Context, Sim, Storm};
 
-use self::model::Model;
+use self::released::Released;
 
-const KEYS: [&str; 5] = ["a", "b", "c", "d", "e"];
+type Store = squall_services::objects::Store<Sim>;
+type Ended = Result<(), Error>;
 
 fn main() -> ExitCode {
-    Storm::<Objects>::new()
-        .scenarios("tests/objects_storm/objects.ron")
-        .bundled(["general", "snapshots/any"])
-        .operation("Txn", |draw| Command::Txn(txn(draw)))
-        .operation("Range", |draw| Command::Txn(Txn::new().then(read(draw))))
-        .operation("Pull", |draw| {
-            Command::Pull(vec![Want { keys: keys(draw), from: (revision(draw), 0), with_previous: draw.any() }])
-        })
-        .operation("Compact", |draw| Command::Compact(revision(draw)))
-        .operation("Configure", |draw| Command::Configure(Settings::default().with_history(draw.between(0, 60), u64::MAX)))
-        .operation("Grant", |draw| Command::Grant(Duration::from_secs(draw.between(1, 9))))
-        .operation("Renew", |draw| Command::Renew(lease(draw)))
-        .operation("Revoke", |draw| Command::Revoke(lease(draw)))
-        .operation("Lease", |draw| Command::Lease(lease(draw)))
-        .operation("Expire", |draw| Command::Expire(vec![lease(draw).0, lease(draw).0]))
-        .check("transactions, watches and leases", Model::default(), Model::check)
-        .mark("condition_failed", |_, answer| matches!(answer, Ok(Answer::Txn(done)) if !done.succeeded))
-        .mark(
-            "events_watched",
-            |_, answer| matches!(answer, Ok(Answer::Pages(it)) if it[0].as_ref().is_ok_and(|it| it.events.len() > 3)),
-        )
-        .mark(
-            "watch_too_old",
-            |_, answer| matches!(answer, Ok(Answer::Pages(it)) if matches!(it[0], Err(Error::Compacted { .. }))),
-        )
-        .mark("lease_renewed", |command, answer| matches!((command, answer), (Command::Renew(_), Ok(_))))
-        .mark("lease_has_keys", |_, answer| matches!(answer, Ok(Answer::Lease(lease)) if !lease.keys.is_empty()))
+    let Storms(new, old) = Storms(commands::add(Storm::new()), Storm::new())
+        .client("Watch", watches::follow)
+        .client("Lock", leases::lock)
+        .client("Abandon", leases::abandon)
+        .client("Write", tables::write)
+        .client("Find", tables::find)
+        .client("Read", tables::read);
+    new.remote_client("Resume", |client, cx| end(restores::resume(Store::over(client), cx)))
+        .remote_client("Sweep", |client, cx| end(limits::sweep(Store::over(client), cx)))
+        .remote_client("Fill", |client, cx| end(limits::fill(Store::over(client), cx)))
+        .remote_client("Bulk", |client, cx| end(watches::bulk(Store::over(client), cx)))
+        .rule("a lock has one holder", |acts: &[leases::Acts]| acts.is_sorted())
+        .upgrade_from(old)
+        .scenarios("tests/objects_storm/scenarios")
         .main()
 }
 
-/// A number that grows during a run, about as the revision does.
-fn revision(draw: &mut Draw) -> Revision {
-    let so_far = draw.unique() % 1_000_000;
-    Revision(draw.between(1, so_far))
-}
+struct Storms(Storm<Objects>, Storm<Released>);
 
-fn lease(draw: &mut Draw) -> LeaseId {
-    LeaseId(revision(draw).0.div_ceil(4))
-}
-
-fn keys(draw: &mut Draw) -> Keys {
-    let choices = [draw.pick(&KEYS).into(), Keys::between(draw.pick(&KEYS), draw.pick(&KEYS)), Keys::all()];
-    draw.pick(&choices)
-}
-
-fn read(draw: &mut Draw) -> Op {
-    let mut range = Range::new(keys(draw));
-    range.revision = (draw.between(0, 2) == 0).then(|| revision(draw));
-    (range.limit, range.is_reversed) = draw.any();
-    Op::range(range)
-}
-
-fn txn(draw: &mut Draw) -> Txn {
-    let mut txn = Txn::new();
-    for _ in 0..draw.between(0, 2) {
-        let target = if draw.any() { Target::Version(draw.between(0, 3)) } else { Target::Modified(revision(draw)) };
-        txn.when.push(Condition::new(keys(draw), draw.any(), target));
+impl Storms {
+    /// Adds the operation `NAME` within members of both versions, and `RemoteNAME` outside.
+    fn client<F: Future<Output = Ended> + 'static>(self, name: &str, run: fn(Store, Context) -> F) -> Self {
+        let new = self.0.client(name, move |member, cx| end(async move { run(Store::at(&member)?, cx).await }));
+        Self(
+            new.remote_client(&format!("Remote{name}"), move |client, cx| end(run(Store::over(client), cx))),
+            self.1.client(name, move |member, cx| end(async move { run(Store::over(member.client()?.clone()), cx).await })),
+        )
     }
-    for (branch, key) in (0..2).flat_map(|branch| KEYS.map(|key| (branch, key))) {
-        let value = draw.between(0, 999).to_string();
-        if branch == 0 { &mut txn.then } else { &mut txn.otherwise }.push(match draw.between(0, 17) {
-            0..=2 => Op::put(key, value),
-            3 | 4 => Op::put_with_lease(key, value, lease(draw)),
-            5 => Op::delete(key),
-            6 => read(draw),
-            _ => continue,
-        });
+}
+
+/// Fails the run for an error that neither a fault nor another client explains.
+async fn end(client: impl Future<Output = Ended>) -> Result<(), Failure> {
+    match client.await {
+        Ok(()) | Err(Error::Compacted { .. } | Error::Quota { .. }) => Ok(()),
+        Err(Error::Cluster(failure))
+            if !matches!(failure, Failure::Invalid(_) | Failure::Answer(_) | Failure::Refused(Refused::Unreadable)) =>
+        {
+            Err(failure)
+        }
+        Err(error) => panic!("a client gets an error without a cause: {error}"),
     }
-    txn
+}
+
+fn millis(cx: &Context, low: u64, high: u64) -> Duration {
+    Duration::from_millis(cx.draw().between(low, high))
+}
+
+fn one_in(cx: &Context, count: u64) -> bool {
+    cx.draw().between(1, count) == 1
+}
+
+/// The status of each member, if all of them answer and have finished their upgrade.
+async fn upgraded(store: &Store) -> Option<Vec<Status>> {
+    let statuses = store.cluster().within(Duration::from_millis(100)).statuses().await;
+    let is_upgraded =
+        |status: &Status| status.cluster_version == Some(Objects::VERSION) && status.members.len() == statuses.len();
+    statuses
+        .iter()
+        .map(|(.., status)| status.clone().ok().filter(is_upgraded))
+        .collect::<Option<Vec<_>>>()
+        .filter(|all| !all.is_empty())
 }

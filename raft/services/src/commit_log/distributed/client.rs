@@ -5,17 +5,22 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
+use squall_raft::node::request::Refused;
 use squall_raft::server::cluster::{Addresses, Who};
 use squall_raft::server::env::Env;
 use squall_raft::server::network::Standard;
 use squall_raft::status::Kind;
-use squall_raft::{ClusterClient, NodeId, Raft};
+use squall_raft::{ClusterClient, Failure, NodeId, Raft};
 
 use super::command::check_batch;
-use super::{Answer, Command, CommitLog, Consumer, Error, Usage};
+use super::{Answer, Command, CommitLog, Consumer, Error, Position, Usage};
 use crate::commit_log::Record;
 use crate::compiled::Boxed;
 use crate::link::{Link, other_answer};
+use crate::mutants;
+
+/// The pauses before a refused append is repeated. A full leader may hand over meanwhile, or hear that the others have room again.
+const FULL_PAUSES_MS: [u64; 5] = [10, 20, 40, 80, 160];
 
 /// A client of the distributed log. Clones are cheap, and share their connections.
 ///
@@ -92,7 +97,16 @@ impl<E: Env> DistributedLog<E> {
     pub async fn append_batch(&self, records: &[impl AsRef<[u8]>]) -> Result<Range<u64>, Error> {
         check_batch(records)?;
         let command = Command::Append(records.iter().map(|record| Bytes::copy_from_slice(record.as_ref())).collect());
-        if let Answer::Appended(offsets) = self.link.apply(command).await?? { Ok(offsets) } else { Err(other_answer()) }
+        let (env, mut pauses) = (self.cluster().env(), FULL_PAUSES_MS.into_iter());
+        loop {
+            match self.link.apply(command.clone()).await {
+                Err(Failure::Refused(Refused::NoRoom)) => {
+                    env.pause_until(env.now().plus_ns(pauses.next().ok_or(Error::Full)? * 1_000_000)).await
+                }
+                Err(Failure::Unknown(_)) if mutants::is_on("commit-log/unknown-append-is-repeated") => {}
+                answer => return if let Answer::Appended(offsets) = answer?? { Ok(offsets) } else { Err(other_answer()) },
+            }
+        }
     }
 
     /// The record at an offset. The read is linearizable: it finds each record whose append has returned, to any client.
@@ -100,7 +114,8 @@ impl<E: Env> DistributedLog<E> {
         only_record(offset, self.read_page(offset, 1).await?)
     }
 
-    /// The record at an offset, from any member. It needs no leader, and the newest records may still be out of range.
+    /// The record at an offset, from the member in this process or else from any. It needs no leader, and the newest records may
+    /// still be out of range.
     pub async fn read_relaxed(&self, offset: u64) -> Result<Bytes, Error> {
         let done = self.link.running()?.read_local::<CommitLog>(Command::Read { from: offset, records_max: 1 }).await?;
         only_record(offset, self.page_of(offset, 1, done.answer).await?)
@@ -114,7 +129,19 @@ impl<E: Env> DistributedLog<E> {
     /// The records from an offset on, and then each new one. The offset may be the end of the log.
     #[must_use]
     pub fn follow(&self, from: u64) -> Consumer<E> {
-        Consumer::new(self.clone(), from)
+        self.resume(self.position(from))
+    }
+
+    /// Like [`Self::follow`], from a position that a reader has saved. After a restore, the consumer fails with [`Error::Restored`].
+    #[must_use]
+    pub fn resume(&self, position: Position) -> Consumer<E> {
+        Consumer::new(self.clone(), position)
+    }
+
+    /// The position of an offset that this client has got.
+    #[must_use]
+    pub fn position(&self, offset: u64) -> Position {
+        Position::new(self.cluster().cluster().0, offset)
     }
 
     /// The offsets and the size of the log.
@@ -151,7 +178,11 @@ impl<E: Env> DistributedLog<E> {
                     let Ok(status) = status else { continue };
                     let member = ClusterClient::new(self.cluster().env().clone(), status.cluster, &[(id, address)].into());
                     if let Ok(done) = member.read_local::<CommitLog>(Command::Read { from, records_max }).await
-                        && matches!(&done.answer, Ok(Answer::Records(records, _)) if !records.is_empty())
+                        && match &done.answer {
+                            Ok(Answer::Records(records, _)) => !records.is_empty(),
+                            Err(Error::OutOfRange { range, .. }) => from < range.start,
+                            _ => false,
+                        }
                     {
                         answer = done.answer;
                         break;

@@ -30,8 +30,13 @@ pub enum Command {
     Append(Vec<Bytes>),
     Truncate(u64),
     Retain(Option<u64>),
-    Read { from: u64, records_max: usize },
+    Read {
+        from: u64,
+        records_max: usize,
+    },
     Usage,
+    /// The first command of a restored cluster.
+    Restored,
 }
 
 /// The answer to a [`Command`].
@@ -55,6 +60,9 @@ pub struct Usage {
     pub bytes: u64,
     /// The limit of [`DistributedLog::retain`](super::DistributedLog::retain).
     pub retained_bytes: Option<u64>,
+    /// The end of the log at its last restore or revival. The former cluster may have had other records from there on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restored_at: Option<u64>,
 }
 
 /// Checks the limits, and returns the sum of the records' lengths. The client calls it, and each member again.
@@ -66,6 +74,11 @@ pub(super) fn check_batch(records: &[impl AsRef<[u8]>]) -> Result<u64, Error> {
     let payload = lengths.sum::<u64>();
     let bytes = payload + records.len() as u64 * LENGTH_BYTES;
     if bytes > BATCH_BYTES_MAX { Err(Error::BatchTooLarge { bytes, limit: BATCH_BYTES_MAX }) } else { Ok(payload) }
+}
+
+/// Returns whether some bytes are a [`Command::Append`], without decoding its records.
+pub(super) fn is_append(command: &[u8]) -> bool {
+    command.strip_prefix(STAMP).is_some_and(|value| value.starts_with(b"\xa1\x66Append"))
 }
 
 pub(super) fn stamped(value: &impl Serialize) -> Bytes {

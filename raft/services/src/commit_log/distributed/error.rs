@@ -28,6 +28,17 @@ pub enum Error {
     #[error(transparent)]
     #[serde(skip)]
     Cluster(#[from] Failure),
+    /// The leader, or most members, have no room for more records. All other calls still work.
+    #[error(
+        "found no room for more records; truncate the log, lower `retain`, or enlarge the volumes that `squallctl status` names"
+    )]
+    Full,
+    /// The position is one of another cluster. If this one was restored from that, they share the records before `restored_at`.
+    #[error("found a position in cluster {found}, expected one in cluster {expected}{}", restored_at.map(|offset| format!(
+        ", which was restored; its records from offset {offset} on are other ones"
+    )).unwrap_or_default())]
+    #[non_exhaustive]
+    Restored { found: u64, expected: u64, restored_at: Option<u64> },
 }
 
 impl Error {

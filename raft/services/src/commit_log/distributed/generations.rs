@@ -6,6 +6,8 @@
 //!
 //! The node makes and saves state machines under its lock. So neither a new generation nor a reader waits for a writer's sync.
 
+use std::ops::Range;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
 use bytes::Bytes;
@@ -20,23 +22,46 @@ const MAGIC: &[u8; 8] = b"SQUALCUR";
 const CURRENT: &str = "current";
 const DRAFT: &str = "current.new";
 
+const IDLE_ROUNDS: u64 = 10;
+
+/// The two copies in `current` share no block of the disk.
+const BLOCK_BYTES: usize = 4_096;
+
 pub(super) struct Generations {
-    writer: Prefixed,
-    reader: Prefixed,
+    pub writer: Prefixed,
+    pub reader: Prefixed,
+    current: AtomicU64,
     pub options: LogOptions,
     /// The last generation that was given, and all pins.
     in_use: Mutex<(u64, Vec<Weak<Pin>>)>,
 }
 
-/// Keeps a generation from being removed, and its records from an offset on.
+/// Keeps a generation from being removed, and some of its records.
 pub(super) struct Pin {
     pub generation: u64,
-    lowest: u64,
+    pub offsets: Range<u64>,
+    /// The rounds of upkeep since those were read last.
+    idle_rounds: AtomicU64,
+}
+
+impl Pin {
+    pub fn note_use(&self) {
+        self.idle_rounds.store(0, Ordering::Relaxed);
+    }
+
+    pub fn note_round(&self) {
+        self.idle_rounds.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns whether its reader seems to be gone, so that a full disk may take its records.
+    pub fn is_idle(&self) -> bool {
+        self.idle_rounds.load(Ordering::Relaxed) > IDLE_ROUNDS
+    }
 }
 
 impl Generations {
-    /// Opens a disk that is given twice. Returns the current generation and its checkpoint too, which is empty on a new disk.
-    pub fn open(
+    /// Reads a disk that is given twice. Returns the current generation and its checkpoint too, which is empty on a new disk.
+    pub fn read(
         writer: impl Disk + Send + 'static,
         reader: impl Disk + Send + 'static,
         options: LogOptions,
@@ -46,17 +71,24 @@ impl Generations {
         let (current, checkpoint) = match io.read(&file, 0, u32::MAX.into())? {
             Some(bytes) => {
                 check_version(&file, MAGIC, &bytes)?;
-                let ([current], rest) = unseal(MAGIC, &bytes).ok_or_else(|| Damage::new(&file, 0, 0..0, DamageKind::Flipped))?;
+                let block = unseal(MAGIC, &bytes).or_else(|| unseal(MAGIC, &bytes[bytes.len() / 2..]));
+                let ([current], rest) = block.ok_or_else(|| Damage::new(&file, 0, 0..0, DamageKind::Flipped))?;
                 (current, bytes.slice_ref(rest))
             }
             None if last.is_some() => return Err(Damage::new(&file, 0, 0..0, DamageKind::Missing).into()),
             None => (0, Bytes::new()),
         };
         let in_use = Mutex::new((current.max(last.unwrap_or(0)), Vec::new()));
-        let all = Self { writer: io.0, reader: Prefixed::whole(reader), options, in_use };
-        // The name may be in the page cache only. Other generations may go once it is durable.
-        all.publish(current, &checkpoint)?;
+        let all = Self { writer: io.0, reader: Prefixed::whole(reader), current: current.into(), options, in_use };
         Ok((all, current, checkpoint))
+    }
+
+    /// Makes the checkpoint durable that a start has read. Its name may be in the page cache only.
+    pub fn confirm(&self, checkpoint: &[u8]) -> Result<(), LogError> {
+        match self.publish(self.current.load(Ordering::Relaxed), checkpoint) {
+            Err(error) if error.is_full() => Io(self.writer.clone()).sync_folder().and_then(|()| self.sweep()),
+            published => published,
+        }
     }
 
     /// A generation that nobody has used.
@@ -66,40 +98,50 @@ impl Generations {
             *last += 1;
             *last
         };
-        self.pin(generation, u64::MAX)
+        self.pin(generation, u64::MAX..u64::MAX)
     }
 
-    pub fn pin(&self, generation: u64, lowest: u64) -> Arc<Pin> {
-        let (pin, (_, pins)) = (Arc::new(Pin { generation, lowest }), &mut *lock(&self.in_use));
+    pub fn pin(&self, generation: u64, offsets: Range<u64>) -> Arc<Pin> {
+        let (pin, (_, pins)) = (Arc::new(Pin { generation, offsets, idle_rounds: 0.into() }), &mut *lock(&self.in_use));
         pins.retain(|pin| pin.strong_count() > 0);
         pins.push(Arc::downgrade(&pin));
         pin
     }
 
-    /// The lowest pinned offset of a generation; `None` if it has no pin.
-    pub fn pinned(&self, generation: u64) -> Option<u64> {
+    pub fn pins(&self, generation: u64) -> Vec<Arc<Pin>> {
         let (_, pins) = &*lock(&self.in_use);
-        pins.iter().filter_map(Weak::upgrade).filter(|pin| pin.generation == generation).map(|pin| pin.lowest).min()
+        pins.iter().filter_map(Weak::upgrade).filter(|pin| pin.generation == generation).collect()
     }
 
     /// Opens the log of a generation, or begins it.
     pub fn log(&self, generation: u64) -> Result<Log<Prefixed>, LogError> {
-        Log::open_on(self.writer.of(generation), self.options.clone())
+        // A disk that was full at its first start has no such file yet.
+        if Io(self.writer.clone()).read(&CURRENT.into(), 0, 1)?.is_none() {
+            self.publish(0, &[])?;
+        }
+        let mut log = Log::open_on(self.writer.of(generation), self.options.clone())?;
+        log.keep_lengths();
+        Ok(log)
     }
 
-    pub fn reader(&self, generation: u64) -> Prefixed {
-        self.reader.of(generation)
-    }
-
-    /// Makes a generation the current one, and removes all others that have no pin.
+    /// Makes a generation the current one, and sweeps.
     pub fn publish(&self, current: u64, checkpoint: &[u8]) -> Result<(), LogError> {
         let (mut io, draft) = (Io(self.writer.clone()), FileName::from(DRAFT));
+        let mut block = seal(MAGIC, [current], checkpoint);
+        block.resize(block.len().next_multiple_of(BLOCK_BYTES), 0);
         io.create(&draft)?;
-        io.write(&draft, 0, seal(MAGIC, [current], checkpoint))?;
+        io.write(&draft, 0, block.repeat(2))?;
         io.sync(&draft)?;
         io.rename(&draft, &CURRENT.into())?;
         io.sync_folder()?;
-        let is_unused = |generation| generation != current && self.pinned(generation).is_none();
+        self.current.store(current, Ordering::Relaxed);
+        self.sweep()
+    }
+
+    /// Removes the generations that are neither current nor pinned.
+    pub fn sweep(&self) -> Result<(), LogError> {
+        let mut io = Io(self.writer.clone());
+        let is_unused = |generation| self.pins(generation).is_empty() && generation != self.current.load(Ordering::Relaxed);
         io.list()?.iter().filter(|(file, _)| generation_of(file).is_some_and(is_unused)).try_for_each(|(file, _)| io.remove(file))
     }
 }
@@ -116,16 +158,20 @@ pub(super) struct Prefixed {
 }
 
 impl Prefixed {
-    fn whole(disk: impl Disk + Send + 'static) -> Self {
+    pub fn whole(disk: impl Disk + Send + 'static) -> Self {
         Self { disk: Arc::new(Mutex::new(disk)), prefix: String::new() }
     }
 
-    fn of(&self, generation: u64) -> Self {
+    pub fn of(&self, generation: u64) -> Self {
         Self { disk: Arc::clone(&self.disk), prefix: format!("g{generation}-") }
     }
 }
 
 impl Disk for Prefixed {
+    fn room(&self) -> Option<(u64, u64)> {
+        lock(&self.disk).room()
+    }
+
     fn execute(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError> {
         let (mut op, widen) = (op.clone(), |file: &mut FileName| file.0 = [&self.prefix, &*file.0].concat().into());
         match &mut op {

@@ -7,38 +7,35 @@
 //! A whole snapshot has the [`Head`] as its first part, and a page of records in each further one.
 
 use std::fmt;
-use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use squall_raft::applier::snapshot::{Part, RestoreError};
-use squall_raft::server::files::Disk;
-use squall_raft::server::handle::{Builder, Replicated};
-use squall_raft::{BuildError, Failure, Raft, StateMachine};
+use squall_raft::server::env::Env;
+use squall_raft::server::handle::{Replicated, Space};
+use squall_raft::{Epoch, Failure, Raft, StateMachine};
+use tokio::sync::Notify;
 
 use super::command::{check_batch, stamped, unstamped};
 use super::generations::{Generations, Pin, Prefixed};
-use super::{Answer, Command, Error, RECORD_BYTES_MAX, Usage};
-use crate::commit_log::crc32c;
-use crate::commit_log::local::open_twice;
-use crate::commit_log::{Damage, DamageKind, Log, LogError, LogOptions};
+use super::peers::{STANDING, Standing};
+use super::records::{PAGE_RECORDS, Records};
+use super::room::{Gate, NO_ROOM_FOR_SNAPSHOT, Room};
+use super::{Answer, Command, Error, Usage};
+use crate::commit_log::{LogError, crc32c};
 use crate::{lock, mutants};
 
 /// The folder of the records, within that of the member.
-const FOLDER: &str = "records";
+pub(super) const FOLDER: &str = "records";
 
-/// Commands wait while a full segment is synced, so segments are shorter than those of a local log.
-const SEGMENT_BYTES: u64 = 16 << 20;
-
-/// The limits of one answer, and of one part of a snapshot.
-const PAGE_BYTES: u64 = 512 << 10;
-const PAGE_RECORDS: usize = 8_192;
+/// The bytes in front of each record on the disk.
+const FRAME_BYTES: u64 = 8;
 
 /// The log may exceed its retained bytes by this part. Each cut reads from the disk, so it must not follow each append.
 const SLACK_PART: u64 = 16;
 
-const REMEDY: &str =
+pub(super) const REMEDY: &str =
     "if the other members are well, remove this member's folder `records` while it is stopped, and it gets their copy";
 
 /// The state machine of the distributed log. A member is a `Raft<CommitLog>`, and [`DistributedLog`](super::DistributedLog) is its
@@ -46,25 +43,37 @@ const REMEDY: &str =
 #[derive(Clone)]
 pub struct CommitLog {
     head: Head,
-    generation: u64,
-    /// `None` until the first use.
-    log: Arc<Mutex<Option<Log<Prefixed>>>>,
+    pub(super) records: Arc<Mutex<Records>>,
     /// The node keeps the state machine of its start for ever, so that one has no pin. Its generation stays while it is current.
-    _pin: Option<Arc<Pin>>,
+    pin: Option<Arc<Pin>>,
     /// The node's note of the last checkpoint.
     note: Option<Bytes>,
     /// True once the first part of a snapshot was restored.
     has_head: bool,
     /// The bytes of the records that were removed on request since the last checkpoint.
     freed_bytes: u64,
-    generations: Arc<Generations>,
-    failure: Arc<OnceLock<String>>,
+    pub(super) shared: Arc<Shared>,
+}
+
+/// The parts that all state machines of one member share.
+pub(super) struct Shared {
+    pub generations: Arc<Generations>,
+    pub room: Arc<Room>,
+    pub needs_upkeep: Arc<Notify>,
+    failure: OnceLock<String>,
+}
+
+impl Shared {
+    pub fn new(generations: Generations, meter: Prefixed) -> Arc<Self> {
+        let room = Room::new(&generations, meter).into();
+        Arc::new(Self { generations: generations.into(), room, needs_upkeep: Arc::default(), failure: OnceLock::new() })
+    }
 }
 
 /// The replicated state beside the records.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-struct Head {
-    usage: Usage,
+pub(super) struct Head {
+    pub usage: Usage,
     /// A hash of all commands so far.
     digest: u64,
 }
@@ -73,68 +82,14 @@ impl CommitLog {
     /// The name that folders and clusters keep, for [`Raft::builder_with`].
     pub const NAME: &str = "SquallCommitLog";
 
-    /// The settings of a member that keeps its data in this folder. The folder is made if it is missing.
-    ///
-    /// # Errors
-    /// If the folder is in use or cannot be written, or its records are damaged.
-    pub fn builder(folder: impl Into<PathBuf>) -> Result<Builder<Self>, BuildError> {
-        let folder: PathBuf = folder.into();
-        if folder.as_os_str().is_empty() {
-            return Err(BuildError::Settings("folder: found an empty path, expected the folder of this member".to_owned()));
-        }
-        let (records, mut options) = (folder.join(FOLDER), LogOptions::new().segment_bytes(SEGMENT_BYTES));
-        let opened = open_twice(&records, &mut options).and_then(|(writer, reader)| Self::open(writer, reader, options));
-        let machine = opened.map_err(|error| match error {
-            LogError::Locked { .. } | LogError::Folder { .. } => BuildError::Folder(error.to_string()),
-            error => BuildError::Folder(format!("{}: {}", records.display(), explain(&error))),
-        })?;
-        Ok(Raft::builder_with(folder, Self::NAME, machine))
+    pub(super) fn empty(shared: &Arc<Shared>) -> Self {
+        let (pin, head, shared) = (shared.generations.add(), Head::default(), Arc::clone(shared));
+        let records = Arc::new(Records::new(&shared.generations, pin.generation).into());
+        Self { head, records, pin: Some(pin), note: None, has_head: false, freed_bytes: 0, shared }
     }
 
-    /// The state machine on any disk whose clones share their files, such as one in memory. Raft's log needs another disk.
-    ///
-    /// # Errors
-    /// If the records are damaged, or the disk fails.
-    pub fn open_on(disk: impl Disk + Clone + Send + 'static, options: LogOptions) -> Result<Self, LogError> {
-        Self::open(disk.clone(), disk, options)
-    }
-
-    fn open(
-        writer: impl Disk + Send + 'static,
-        reader: impl Disk + Send + 'static,
-        options: LogOptions,
-    ) -> Result<Self, LogError> {
-        let (generations, generation, checkpoint) =
-            Generations::open(writer, reader, options.record_bytes_max(RECORD_BYTES_MAX))?;
-        let empty = Self::empty(Arc::new(generations), Arc::default());
-        if checkpoint.is_empty() {
-            return Ok(empty);
-        }
-        let (head, note): (Head, _) = unstamped(&checkpoint, "a checkpoint").map_err(|reason| LogError::Folder { reason })?;
-        let (mut log, offsets) = (empty.generations.log(generation)?, head.usage.offsets.clone());
-        if log.lowest() > offsets.start || log.next() < offsets.end {
-            return Err(Damage::new(&format!("g{generation}-*.segment"), 0, offsets, DamageKind::Missing).into());
-        }
-        if !mutants::is_on("commit-log/start-keeps-the-tail") {
-            log.cut_tail(offsets.end)?;
-        }
-        log.truncate(offsets.start)?;
-        Ok(Self { head, generation, log: Arc::new(Mutex::new(Some(log))), _pin: None, note: Some(note), ..empty })
-    }
-
-    fn empty(generations: Arc<Generations>, failure: Arc<OnceLock<String>>) -> Self {
-        let (pin, head, log) = (generations.add(), Head::default(), Arc::default());
-        Self {
-            head,
-            generation: pin.generation,
-            log,
-            _pin: Some(pin),
-            note: None,
-            has_head: false,
-            freed_bytes: 0,
-            generations,
-            failure,
-        }
+    pub(super) fn at_checkpoint(self, head: Head, note: Bytes, records: Records) -> Self {
+        Self { head, records: Arc::new(records.into()), pin: None, note: Some(note), ..self }
     }
 
     /// The figures of this member's state.
@@ -143,16 +98,13 @@ impl CommitLog {
         self.head.usage.clone()
     }
 
-    fn with_log<T>(&self, work: impl FnOnce(&mut Log<Prefixed>) -> Result<T, LogError>) -> Result<T, LogError> {
-        match &mut *lock(&self.log) {
-            Some(log) => work(log),
-            none => work(none.insert(self.generations.log(self.generation)?)),
-        }
-    }
-
     /// Halts the member. The first reason stays.
     fn fail(&self, why: String) -> &str {
-        self.failure.get_or_init(|| format!("{FOLDER}: {why}"))
+        self.shared.failure.get_or_init(|| format!("{FOLDER}: {why}"))
+    }
+
+    pub(super) fn fail_at(&self, error: &LogError) {
+        self.fail(explain(error));
     }
 
     /// The inner result is the same at all members. The outer error is one of this member's disk.
@@ -164,10 +116,13 @@ impl CommitLog {
                     Ok(bytes) => self.head.usage.bytes += bytes,
                     Err(refused) => return Ok(Err(refused)),
                 }
-                let appended = self.with_log(|log| log.append_unsynced(&records))?;
-                self.head.usage.offsets.end = appended.end;
+                lock(&self.records).append(records, &self.shared.room)?;
+                self.head.usage.offsets.end = lock(&self.records).end();
                 self.keep_limit()?;
-                return Ok(Ok(Answer::Appended(appended)));
+                if self.surplus().is_some() {
+                    self.shared.needs_upkeep.notify_one();
+                }
+                return Ok(Ok(Answer::Appended(offsets.end..self.head.usage.offsets.end)));
             }
             Command::Truncate(offset) if offset > offsets.end => return Ok(Err(Error::OutOfRange { offset, range: offsets })),
             Command::Truncate(lowest) => self.drop_before(lowest)?,
@@ -176,6 +131,7 @@ impl CommitLog {
                 self.keep_limit()?;
             }
             Command::Read { from, records_max } => return self.read(from, records_max),
+            Command::Restored => self.head.usage.restored_at = Some(offsets.end),
             Command::Usage => {}
         }
         self.freed_bytes += bytes - self.head.usage.bytes;
@@ -185,16 +141,31 @@ impl CommitLog {
     fn keep_limit(&mut self) -> Result<(), LogError> {
         let Usage { bytes, retained_bytes, .. } = self.head.usage;
         match retained_bytes.filter(|limit| bytes.saturating_sub(limit / SLACK_PART) > *limit) {
-            Some(limit) => self.drop_before(self.with_log(|log| log.offset_keeping(limit))?),
+            Some(limit) => {
+                let lowest = lock(&self.records).offset_keeping(limit)?;
+                self.drop_before(lowest)
+            }
             None => Ok(()),
         }
     }
 
+    /// The offset up to which a leader should truncate, because the frames of very short records exceed the limit. Members of older
+    /// releases count only payload, so [`Self::keep_limit`] cannot do that.
+    pub(super) fn surplus(&self) -> Option<u64> {
+        let Usage { offsets, retained_bytes, .. } = &self.head.usage;
+        let most = ((*retained_bytes)? / FRAME_BYTES).max(PAGE_RECORDS as u64);
+        (offsets.end - offsets.start > most + most / SLACK_PART).then(|| offsets.end - most)
+    }
+
     fn drop_before(&mut self, lowest: u64) -> Result<(), LogError> {
         if lowest > self.head.usage.offsets.start {
-            (self.head.usage.offsets.start, self.head.usage.bytes) = (lowest, self.with_log(|log| log.bytes_from(lowest))?);
+            let records = &mut *lock(&self.records);
+            (self.head.usage.offsets.start, self.head.usage.bytes) = (lowest, records.bytes_from(lowest)?);
             if mutants::is_on("commit-log/files-go-before-the-checkpoint") {
-                self.with_log(|log| log.truncate(lowest))?;
+                records.truncate(lowest)?;
+            }
+            if self.shared.room.is_tight() {
+                records.make_room(lowest, &self.shared.room)?;
             }
         }
         Ok(())
@@ -205,34 +176,48 @@ impl CommitLog {
         if !(range.start..=range.end).contains(&from) {
             return Ok(Err(Error::OutOfRange { offset: from, range }));
         }
-        Ok(Ok(Answer::Records(if from == range.end { Vec::new() } else { self.page(from, records_max)? }, range)))
+        match lock(&self.records).page(from, records_max) {
+            (records, Err(error)) if records.is_empty() => Err(error),
+            (records, _) => Ok(Ok(Answer::Records(records, range))),
+        }
     }
 
-    fn page(&self, from: u64, records_max: usize) -> Result<Vec<Bytes>, LogError> {
-        let page = self.with_log(|log| log.read_batch(from, records_max.min(PAGE_RECORDS), PAGE_BYTES));
-        let page = page.inspect_err(|error| tracing::error!(target: "squall", "{FOLDER}: {}", explain(error)))?;
-        Ok(page.into_iter().map(|record| record.payload).collect())
+    /// Returns false if there is no room for it.
+    fn checkpoint(&self, note: &Bytes) -> Result<bool, LogError> {
+        let (records, generations) = (&mut *lock(&self.records), &self.shared.generations);
+        if records.has_backlog() {
+            return Ok(false);
+        }
+        let syncs = !mutants::is_on("commit-log/checkpoint-without-a-sync");
+        let synced = records.log().and_then(|log| if syncs { log.sync_with_lengths() } else { Ok(()) });
+        if records
+            .if_room(synced.and_then(|()| generations.publish(records.generation, &stamped(&(&self.head, note)))))?
+            .is_none()
+        {
+            return Ok(false);
+        }
+        records.truncate(self.head.usage.offsets.start).map(|()| true)
     }
 
-    fn checkpoint(&self, note: &Bytes) -> Result<(), LogError> {
-        self.with_log(|log| if mutants::is_on("commit-log/checkpoint-without-a-sync") { Ok(()) } else { log.sync() })?;
-        self.generations.publish(self.generation, &stamped(&(&self.head, note)))?;
-        let pinned = self.generations.pinned(self.generation).unwrap_or(u64::MAX);
-        let lowest = self.head.usage.offsets.start.min(pinned);
-        self.with_log(|log| if lowest > log.lowest() { log.truncate(lowest) } else { Ok(()) })
-    }
-
-    fn restore_part(&mut self, part: &[u8]) -> Result<(), String> {
+    /// Returns false if there is no room for it.
+    fn restore_part(&mut self, part: &[u8]) -> Result<bool, String> {
+        let records = &mut *lock(&self.records);
         let written = if std::mem::replace(&mut self.has_head, true) {
-            let records: Vec<Bytes> = unstamped(part, "a snapshot")?;
-            self.with_log(|log| log.append_unsynced(&records)).map(|offsets| offsets.end)
+            records.write(&unstamped::<Vec<Bytes>>(part, "a snapshot")?, &self.shared.room)
         } else {
             self.head = unstamped(part, "a snapshot")?;
-            let lowest = self.head.usage.offsets.start;
-            self.with_log(|log| log.reset_to(lowest)).map(|()| lowest)
+            // An earlier attempt may have left its files.
+            let begun = self
+                .shared
+                .generations
+                .sweep()
+                .and_then(|()| records.log())
+                .and_then(|log| log.reset_to(self.head.usage.offsets.start));
+            records.if_room(begun).map(|begun| begun.is_some())
         };
         // The end is a part of the digest, so the node notices a snapshot that lacks records.
-        written.map(|end| self.head.usage.offsets.end = end).map_err(|error| explain(&error))
+        self.head.usage.offsets.end = records.end();
+        written.map_err(|error| explain(&error))
     }
 }
 
@@ -241,16 +226,20 @@ impl StateMachine for CommitLog {
         if self.failure().is_some() {
             return Bytes::new();
         }
+        self.shared.room.note_applied(command.len() as u64);
         self.head.digest = self.head.digest.rotate_left(23).wrapping_add(crc32c(command).into());
         let answer = unstamped(command, "a command").and_then(|command| self.carry_out(command).map_err(|error| explain(&error)));
         answer.map(|answer| stamped(&answer)).map_err(|why| self.fail(why)).unwrap_or_default()
     }
 
     fn failure(&self) -> Option<&str> {
-        self.failure.get().map(String::as_str)
+        self.shared.failure.get().map(String::as_str)
     }
 
     fn query(&self, query: &[u8]) -> Bytes {
+        if query == STANDING {
+            return stamped(&Standing { credit: self.shared.room.credit(), lowest: self.head.usage.offsets.start });
+        }
         stamped(&match unstamped(query, "a query") {
             Ok(Command::Read { from, records_max }) => {
                 self.read(from, records_max).unwrap_or_else(|error| Err(Error::Unreadable(error.to_string())))
@@ -270,8 +259,9 @@ impl StateMachine for CommitLog {
         let (bytes, next) = match from {
             None => (stamped(&self.head), offsets.start),
             Some(from) => {
+                self.pin.iter().for_each(|pin| pin.note_use());
                 let from = u64::from_le_bytes(from.try_into().ok()?);
-                let records = self.page(from, PAGE_RECORDS).ok()?;
+                let (records, Ok(())) = lock(&self.records).page(from, PAGE_RECORDS) else { return None };
                 (stamped(&records), from + records.len() as u64)
             }
         };
@@ -280,25 +270,30 @@ impl StateMachine for CommitLog {
 
     fn restore(&mut self, part: &[u8]) -> Result<(), RestoreError> {
         // The member halts. Otherwise it would take the snapshot for damaged, and remove it.
-        self.restore_part(part).map_err(|why| RestoreError::new(self.fail(why)))
+        if self.restore_part(part).map_err(|why| RestoreError::new(self.fail(why)))? {
+            return Ok(());
+        }
+        self.shared.room.refuse_snapshot();
+        Err(RestoreError::new(NO_ROOM_FOR_SNAPSHOT))
     }
 
     fn view(&self) -> Self {
-        let log = lock(&self.log).as_ref().map(|log| log.view_on(self.generations.reader(self.generation)));
-        let pin = self.generations.pin(self.generation, self.head.usage.offsets.start);
-        Self { log: Arc::new(Mutex::new(log)), _pin: Some(pin), ..self.clone() }
+        let records = lock(&self.records).view();
+        let pin = self.shared.generations.pin(records.generation, self.usage().offsets);
+        Self { records: Arc::new(records.into()), pin: Some(pin), ..self.clone() }
     }
 
     fn fresh(&self) -> Self {
-        Self::empty(Arc::clone(&self.generations), Arc::clone(&self.failure))
+        Self::empty(&self.shared)
     }
 
     fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {
         if self.failure().is_none() {
             let note = Bytes::from(note());
             match self.checkpoint(&note) {
-                Ok(()) => (self.note, self.freed_bytes) = (Some(note), 0),
-                Err(error) => _ = self.fail(explain(&error)),
+                Ok(true) => (self.note, self.freed_bytes) = (Some(note), 0),
+                Ok(false) => {}
+                Err(error) => self.fail_at(&error),
             }
         }
     }
@@ -311,8 +306,16 @@ impl StateMachine for CommitLog {
         true
     }
 
+    fn streams_snapshots(&self) -> bool {
+        true
+    }
+
+    fn after_restore(&self, _: &Epoch) -> Option<Bytes> {
+        Some(stamped(&Command::Restored))
+    }
+
     fn wants_snapshot(&self) -> bool {
-        self.freed_bytes > self.generations.options.segment_bytes / 2
+        self.freed_bytes > self.shared.generations.options.segment_bytes / 2
     }
 }
 
@@ -326,6 +329,10 @@ impl Replicated for CommitLog {
         Ok(stamped(&command))
     }
 
+    fn command(bytes: &[u8]) -> Option<Command> {
+        unstamped(bytes, "a command").ok()
+    }
+
     fn can_read(command: &[u8]) -> bool {
         unstamped::<Command>(command, "a command").is_ok()
     }
@@ -337,6 +344,14 @@ impl Replicated for CommitLog {
     fn state(inner: &Self) -> Option<&Self> {
         inner.failure().is_none().then_some(inner)
     }
+
+    fn space(inner: &Self) -> Option<Arc<dyn Space>> {
+        Some(Arc::new(Gate(Arc::downgrade(&inner.shared.room))))
+    }
+
+    fn tend<E: Env>(raft: Raft<Self, E>) -> impl Future<Output = ()> + Send {
+        super::upkeep::tend(raft)
+    }
 }
 
 impl fmt::Debug for CommitLog {
@@ -346,7 +361,7 @@ impl fmt::Debug for CommitLog {
 }
 
 /// An error with its remedy.
-fn explain(error: &LogError) -> String {
+pub(super) fn explain(error: &LogError) -> String {
     match error {
         LogError::Damaged(_) => format!("{error}; {REMEDY}"),
         _ if error.is_full() => format!("{error}; make room, start the member again, and limit the log with `retain`"),

@@ -8,7 +8,19 @@ mod command;
 
 mod generations;
 
+mod peers;
+
+mod room;
+
+mod patches;
+
+mod records;
+
 mod machine;
+
+mod opening;
+
+mod upkeep;
 
 mod client;
 
@@ -16,6 +28,7 @@ mod consumer;
 
 pub use self::client::{DistributedLog, Server};
 pub use self::command::{Answer, BATCH_BYTES_MAX, Command, RECORD_BYTES_MAX, Usage};
-pub use self::consumer::Consumer;
+pub use self::consumer::{Consumer, Position};
 pub use self::error::Error;
 pub use self::machine::CommitLog;
+pub use self::opening::Checkpoint;

@@ -10,7 +10,7 @@ use squall_raft::server::files::Disk;
 use super::format::{self, FRAME_BYTES, MARK_BYTES, Point, Segment, TAG_BYTES, Tag, next_sector, to_usize};
 use super::state::State;
 use super::walk::add_point;
-use super::{Log, LogError};
+use super::{Io, Log, LogError};
 
 /// A batch is written in pieces of this length, so the disk works while the rest is copied.
 const PIECE_BYTES: usize = 256 << 10;
@@ -83,7 +83,10 @@ impl<D: Disk> Log<D> {
         let end = next.checked_add(count).ok_or(LogError::OffsetsExhausted { next, records: count })?;
         if count > 0 {
             let segment = self.segment_with_room()?;
-            self.write(segment, records, frames_bytes).map_err(|error| self.take_back(segment, error))?;
+            self.write(segment, records.clone(), frames_bytes).map_err(|error| self.take_back(segment, error))?;
+            if let Some(lengths) = &mut self.lengths {
+                lengths.extend(records.map(|(_, payload)| u32::try_from(payload.len()).expect("the length was checked")));
+            }
         }
         Ok(next..end)
     }
@@ -125,7 +128,13 @@ impl<D: Disk> Log<D> {
         self.forget_behind(segment.end);
         let len = if self.unsynced.is_some() { segment.end.position } else { next_sector(segment.end.position) };
         self.unsynced.get_or_insert(segment.end);
-        match self.io.truncate(&segment.file(), len).and_then(|()| self.sync()) {
+        // A truncation needs room only if the file is shorter, because the disk has refused the mark too.
+        let is_shorter = |io: &mut Io<D>| io.read(&segment.file(), len, 1).is_ok_and(|more| more.is_some_and(|it| it.is_empty()));
+        let cut = self
+            .io
+            .truncate(&segment.file(), len)
+            .or_else(|error| if error.is_full() && is_shorter(&mut self.io) { Ok(()) } else { Err(error) });
+        match cut.and_then(|()| self.sync()) {
             Ok(()) if error.is_full() => error,
             _ => self.fail(error),
         }
@@ -150,6 +159,7 @@ impl<D: Disk> Log<D> {
             // The sync of the mark lets the disk close the file.
             self.io.sync(&full.file()).map_err(|error| self.fail(error))?;
             self.write_index(full, &self.points.clone())?;
+            self.lengths.is_some().then(|| self.save_lengths(full)).transpose()?;
         }
         let start = self.state.end();
         let segment = Segment { log: self.state.log, number: self.state.number, start, end: start };
@@ -159,6 +169,7 @@ impl<D: Disk> Log<D> {
         state.segments.push(segment);
         self.commit(state)?;
         self.points = vec![start];
+        self.lengths.iter_mut().for_each(Vec::clear);
         Ok(segment)
     }
 

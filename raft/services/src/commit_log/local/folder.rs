@@ -41,9 +41,21 @@ pub(crate) fn open_folder(path: &Path, options: &mut LogOptions) -> Result<Files
     Folder::open(path).map(|folder| folder.files).map_err(refused)
 }
 
-/// Like [`open_folder`], with a second handle that only reads.
+/// Like [`open_folder`], for the records of a member, and with a second handle that only reads.
 pub(crate) fn open_twice(path: &Path, options: &mut LogOptions) -> Result<(Files, ReadOnly), LogError> {
-    Ok((open_folder(path, options)?, Place::find(path).map_err(refused)?.read_only()))
+    // Nothing here depends on the number of a boot, so a new folder gives one for a damaged one.
+    let is_of_boot = |obstacle: &OpenError| matches!(obstacle, OpenError::BootMissing { .. } | OpenError::BootDamaged { .. });
+    if Place::find(path).is_ok_and(|place| place.obstacles().iter().any(is_of_boot)) {
+        let new = path.join("new");
+        drop(Folder::open(&new).map_err(refused)?);
+        fs::rename(new.join("boot"), path.join("boot")).map_err(|error| failed(path, "repaired", &error))?;
+        remove(&new)?;
+    }
+    Ok((open_folder(path, options)?, read_folder(path)?))
+}
+
+pub(crate) fn read_folder(path: &Path) -> Result<ReadOnly, LogError> {
+    Ok(Place::find(path).map_err(refused)?.read_only())
 }
 
 fn refused(error: OpenError) -> LogError {

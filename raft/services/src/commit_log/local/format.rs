@@ -58,6 +58,14 @@ impl Segment {
         self.name("index")
     }
 
+    pub fn lengths_file(&self) -> FileName {
+        self.name("lengths")
+    }
+
+    pub fn files(&self) -> [FileName; 3] {
+        [self.lengths_file(), self.index_file(), self.file()]
+    }
+
     fn name(&self, kind: &str) -> FileName {
         FileName(format!("{:020}-{}.{kind}", self.start.offset, self.number).into())
     }
@@ -111,11 +119,11 @@ pub(super) fn owner(header: &[u8]) -> Option<[u64; 3]> {
     unseal(HEADER, header).map(|(words, _)| words)
 }
 
-/// The number in the name of a segment or an index, and whether it is a segment.
+/// The number in the name of a segment's file, and whether it is a segment.
 pub(super) fn number_of(file: &FileName) -> Option<(u64, bool)> {
     let (stem, kind) = file.0.split_once('.')?;
     let (first, number) = stem.split_once('-')?;
-    let is_ours = first.len() == 20 && first.parse::<u64>().is_ok() && matches!(kind, "segment" | "index");
+    let is_ours = first.len() == 20 && first.parse::<u64>().is_ok() && matches!(kind, "segment" | "index" | "lengths");
     is_ours.then_some((number.parse().ok()?, kind == "segment"))
 }
 

@@ -20,6 +20,8 @@ mod read;
 
 mod shorten;
 
+mod lengths;
+
 mod recovery;
 
 mod folder;
@@ -38,7 +40,7 @@ pub use format::Record;
 pub use options::LogOptions;
 pub use read::Reader;
 
-pub(super) use folder::{open_folder, open_twice};
+pub(super) use folder::{open_folder, open_twice, read_folder};
 pub(super) use format::{Tag, check_version, seal, unseal};
 pub(super) use io::Io;
 
@@ -71,6 +73,8 @@ pub struct Log<D: Disk = Files> {
     unsynced: Option<Point>,
     /// The index of the newest segment, while that takes appends.
     points: Vec<Point>,
+    /// The lengths of its records, if the log keeps them.
+    lengths: Option<Vec<u32>>,
     /// The indexes that were used last, by the numbers of their segments.
     indexes: VecDeque<(u64, Arc<[Point]>)>,
     /// The number of a segment, and the place in it where the last read ended.
@@ -159,6 +163,11 @@ impl<D: Disk> Log<D> {
         self.commit(State { note, noted: self.next(), ..self.state.clone() })
     }
 
+    /// The number that tells this log from others.
+    pub(crate) const fn identity(&self) -> u64 {
+        self.state.log
+    }
+
     /// The tag of a record. One that no replicator has appended is known by its place, which no other record ever has.
     pub(crate) fn tag_of(&self, record: &Record) -> Tag {
         record.tag.unwrap_or_else(|| (self.state.log ^ self.segment_of(record.offset).number.reverse_bits(), record.offset))
@@ -166,15 +175,32 @@ impl<D: Disk> Log<D> {
 
     /// The present records through another handle on the same files. The view writes nothing, and appends do not disturb it.
     pub(crate) fn view_on<R: Disk>(&self, disk: R) -> Log<R> {
-        let failure = Some(LogError::Folder { reason: "a view of a log is never written".to_owned() });
         let mut view = Log::of(Io(disk), self.options.clone(), self.files.clone(), self.state.clone());
-        (view.points, view.failure) = (self.points.clone(), failure);
-        view
+        view.points = self.points.clone();
+        view.read_only()
+    }
+
+    fn read_only(mut self) -> Self {
+        self.failure = Some(LogError::Folder { reason: "a view of a log is never written".to_owned() });
+        self
     }
 
     fn of(io: Io<D>, options: LogOptions, files: StateFiles, state: State) -> Self {
         let (stated, points, indexes) = (state.end().offset, Vec::new(), VecDeque::new());
-        Self { io, options, state, files, stated, unsynced: None, points, indexes, cursor: None, failure: None, path: None }
+        Self {
+            io,
+            options,
+            state,
+            files,
+            stated,
+            unsynced: None,
+            points,
+            lengths: None,
+            indexes,
+            cursor: None,
+            failure: None,
+            path: None,
+        }
     }
 
     /// The segment that takes appends.
@@ -193,8 +219,7 @@ impl<D: Disk> Log<D> {
         let is_listed = |it: &&Segment| self.state.segments.binary_search_by_key(&it.number, |kept| kept.number).is_ok();
         for segment in former.segments.iter().filter(|it| !is_listed(it)) {
             // The change has taken effect. The next start removes a file that stays.
-            let _ = self.io.remove(&segment.index_file());
-            let _ = self.io.remove(&segment.file());
+            segment.files().iter().for_each(|file| _ = self.io.remove(file));
         }
         Ok(())
     }

@@ -5,7 +5,7 @@
 pub struct LogOptions {
     pub(crate) segment_bytes: u64,
     pub(super) record_bytes_max: u64,
-    pub(super) identity: Option<u64>,
+    pub(crate) identity: Option<u64>,
     pub(crate) accepts_damage: bool,
 }
 

@@ -29,29 +29,39 @@ impl<D: Disk> Log<D> {
     /// # Errors
     /// If the offset is out of range, the first record is damaged, or the disk fails.
     pub fn read_batch(&mut self, from: u64, records_max: usize, bytes_max: u64) -> Result<Vec<Record>, LogError> {
+        let mut records = Vec::new();
+        match self.read_on(from, &mut records, records_max, bytes_max) {
+            Err(error) if records.is_empty() => Err(error),
+            _ => Ok(records),
+        }
+    }
+
+    /// Adds to a batch, up to its limits, the end of the log, or an error.
+    pub(crate) fn read_on(
+        &mut self,
+        from: u64,
+        records: &mut Vec<Record>,
+        records_max: usize,
+        bytes_max: u64,
+    ) -> Result<(), LogError> {
         self.check_bound(from)?;
         let expected = (self.next() - from).min(records_max as u64);
         let mean_bytes = self.payload_bytes() / (self.next() - self.lowest()).max(1) + FRAME_BYTES as u64;
         let chunk_bytes = bytes_max.max(mean_bytes).min(expected.saturating_mul(mean_bytes)).saturating_add(4 * SECTOR_BYTES);
         let mut reader = Reader { log: self, offset: from, chunk_bytes: chunk_bytes.min(CHUNK_BYTES), walk: None };
-        let (mut records, mut bytes) = (Vec::new(), 0);
+        let mut bytes = records.iter().map(|record| record.payload.len() as u64).sum::<u64>();
         while records.len() < records_max {
             let before = reader.place();
-            match reader.next() {
-                Some(Ok(record)) => {
-                    bytes += record.payload.len() as u64;
-                    if bytes > bytes_max && !records.is_empty() {
-                        self.cursor = before;
-                        return Ok(records);
-                    }
-                    records.push(record);
-                }
-                Some(Err(error)) if records.is_empty() => return Err(error),
-                Some(Err(_)) | None => break,
+            let Some(record) = reader.next().transpose()? else { break };
+            bytes += record.payload.len() as u64;
+            if bytes > bytes_max && !records.is_empty() {
+                self.cursor = before;
+                return Ok(());
             }
+            records.push(record);
         }
         self.cursor = reader.place();
-        Ok(records)
+        Ok(())
     }
 
     /// All records, the oldest first.
@@ -93,12 +103,18 @@ impl<D: Disk> Log<D> {
         }
         let payload = self.state.end().payload - bytes_max;
         let segment = self.state.segments[self.state.segments.partition_point(|it| it.end.payload < payload)];
+        let found = self.pass_payload(segment, payload);
+        found.or_else(|error| self.point_by_lengths(segment, |at| at.payload >= payload).ok_or(error)).map(|at| at.offset)
+    }
+
+    /// The first place with so many bytes of payload before it.
+    fn pass_payload(&mut self, segment: Segment, payload: u64) -> Result<Point, LogError> {
         let from = self.with_index(segment, |points| points[points.partition_point(|it| it.payload < payload).max(1) - 1])?;
         let mut walk = Walk::new(segment, from, SPACING_BYTES + SECTOR_BYTES);
         while walk.at.payload < payload {
             self.step(segment, &mut walk)?;
         }
-        Ok(walk.at.offset)
+        Ok(walk.at)
     }
 
     /// The segment that holds a record.

@@ -36,9 +36,22 @@ impl<D: Disk> Log<D> {
         Ok(log)
     }
 
+    /// A view of the log on a disk, as a start would find it.
+    pub(crate) fn view_of(disk: D, options: LogOptions) -> Result<Self, LogError> {
+        let mut io = Io(disk);
+        let (files, state) = StateFiles::read(&mut io)?.ok_or_else(StateFiles::missing)?;
+        let listing = io.list()?.into_iter().collect();
+        let mut log = Self::of(io, options, files, state).read_only();
+        if let Some((_, scan)) = log.open_segment().map(|segment| log.scan_newest(segment, &listing)).transpose()? {
+            log.points = scan.points;
+            log.set_end(scan.end);
+        }
+        Ok(log)
+    }
+
     /// The files of segments that were removed, or were never finished.
     fn leftovers(&mut self, listing: &Listing) -> Result<Vec<FileName>, LogError> {
-        let listed: BTreeSet<_> = self.state.segments.iter().flat_map(|it| [it.file(), it.index_file()]).collect();
+        let listed: BTreeSet<_> = self.state.segments.iter().flat_map(Segment::files).collect();
         let mut leftovers = Vec::new();
         for (file, len) in listing.iter().filter(|(file, _)| !listed.contains(file)) {
             let Some((number, is_segment)) = format::number_of(file) else { continue };

@@ -103,6 +103,10 @@ impl<D: Disk> Log<D> {
             return Ok(self.state.end());
         }
         let segment = self.segment_of(offset);
-        if offset == segment.start.offset { Ok(segment.start) } else { self.seek(segment, offset, 0).map(|walk| walk.at) }
+        if offset == segment.start.offset {
+            return Ok(segment.start);
+        }
+        let found = self.seek(segment, offset, 0).map(|walk| walk.at);
+        found.or_else(|error| self.point_by_lengths(segment, |at| at.offset == offset).ok_or(error))
     }
 }

@@ -23,6 +23,8 @@ pub(super) struct Walk {
     pub at: Point,
     /// The place before the last mark that was passed.
     pub durable: Point,
+    /// False if checksums are ignored.
+    pub checks: bool,
     /// The bytes of the file from `buffered` on.
     buffer: Bytes,
     buffered: u64,
@@ -43,7 +45,16 @@ pub(super) struct Scan {
 impl Walk {
     /// Reads nothing behind the position of the segment's end.
     pub fn new(segment: Segment, at: Point, chunk_bytes: u64) -> Self {
-        Self { segment, file: segment.file(), at, durable: at, buffer: Bytes::new(), buffered: at.position, chunk_bytes }
+        Self {
+            segment,
+            file: segment.file(),
+            at,
+            durable: at,
+            checks: true,
+            buffer: Bytes::new(),
+            buffered: at.position,
+            chunk_bytes,
+        }
     }
 
     /// The bytes from a position on: at least `len`, if the segment has them.
@@ -79,9 +90,12 @@ impl Walk {
         }
         let Some((tag_len, len)) = lengths else { return Ok(None) };
         let frame_len = FRAME_BYTES + tag_len + len;
-        let end = position + frame_len as u64;
+        let (end, checks) = (position + frame_len as u64, self.checks);
         if end > segment.end.position
-            || !self.bytes(io, position, frame_len)?.get(..frame_len).is_some_and(|it| format::is_record(it, segment.log, offset))
+            || !self
+                .bytes(io, position, frame_len)?
+                .get(..frame_len)
+                .is_some_and(|it| !checks || format::is_record(it, segment.log, offset))
         {
             return Ok(None);
         }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use squall_raft::Native;
-use squall_raft::server::env::{Env as _, Listener as _};
+use squall_raft::server::env::{Env, Listener as _};
 use squall_raft::server::files::Disk;
 use squall_raft::server::network::{Network, Standard, Tcp};
 use tokio::sync::{oneshot, watch};
@@ -73,12 +73,25 @@ impl ReplicatorBuilder {
     }
 
     #[inline(never)]
-    fn open(self) -> Boxed<'static, Result<Replicator, ReplicatorError>> {
+    fn open(mut self) -> Boxed<'static, Result<Replicator, ReplicatorError>> {
+        let is_loopback_only = self.network.is_none();
+        let env = Standard::new(Native::without_disk(), self.network.take().unwrap_or_else(|| Arc::new(Tcp::default())));
+        self.open_in(env, is_loopback_only)
+    }
+
+    /// Like [`Self::start`], in another environment, such as a simulator's. Its network takes the place of this builder's, and is
+    /// trusted.
+    ///
+    /// # Errors
+    /// As [`Self::start`].
+    pub async fn start_in<E: Env>(self, env: E) -> Result<Replicator<E>, ReplicatorError> {
+        self.open_in(env, false).await
+    }
+
+    fn open_in<E: Env>(self, env: E, is_loopback_only: bool) -> Boxed<'static, Result<Replicator<E>, ReplicatorError>> {
         Box::pin(async move {
-            let Self { folder, name, listen, mut options, network, disk } = self;
+            let Self { folder, name, listen, mut options, disk, .. } = self;
             check_name(&name)?;
-            let is_loopback_only = network.is_none();
-            let env = Standard::new(Native::without_disk(), network.unwrap_or_else(|| Arc::new(Tcp::default())));
             let listener = match listen {
                 Some(at) => Some(
                     env.listen(&at).await.map_err(|why| ReplicatorError::Settings(format!("cannot listen at {at:?}: {why}")))?,
@@ -95,11 +108,13 @@ impl ReplicatorBuilder {
             }
 
             let (own_name, origin, (sender, opened)) = (name.clone(), env.entropy(), oneshot::channel());
+            let identity = env.entropy();
             let open = move || {
                 let disk = match disk {
                     Some(disk) => disk,
                     None => Box::new(open_folder(&folder, &mut options)?),
                 };
+                options.identity.get_or_insert(identity);
                 Ledger::open(Log::open_on(AnyDisk(disk), options)?, &own_name, origin)
             };
             env.work(0..0, move || drop(sender.send(open())));

@@ -18,6 +18,7 @@ use squall_raft::server::files::Disk;
 use super::ReplicatorError;
 use crate::commit_log::local::Tag;
 use crate::commit_log::{Log, LogError, Record, decode, encode};
+use crate::mutants;
 
 /// The note is written again after so many bytes of records were appended or received. A start reads at most as many.
 const NOTE_AFTER_BYTES: usize = 16 << 20;
@@ -58,6 +59,9 @@ pub(super) struct Followed {
     pub address: String,
     pub cursor: Cursor,
     pub missed: u64,
+    /// The identity of its log, as in [`Batch`].
+    #[serde(default)]
+    log: Option<u64>,
 }
 
 /// A place in another server's log.
@@ -75,6 +79,9 @@ pub(super) struct Batch {
     pub records: Vec<(Tag, Bytes)>,
     /// The end of the source's log.
     pub end: u64,
+    /// The identity of that log. Older releases tell none.
+    #[serde(default)]
+    log: Option<u64>,
 }
 
 /// A set of tags, as runs of numbers: the first tag of each run, and its last number.
@@ -108,7 +115,7 @@ impl Ledger {
             )));
         }
         let mut from = noted.max(log.lowest());
-        while from < log.next() {
+        while from < log.next() && !mutants::is_on("commit-log/replicator-forgets-its-tail") {
             from = match log.read_batch(from, BATCH_RECORDS, BATCH_BYTES) {
                 Err(LogError::Damaged(damage)) if log.options().accepts_damage => damage.records.end.max(from + 1),
                 records => {
@@ -167,8 +174,13 @@ impl Ledger {
     }
 
     /// Copies a batch of a source durably, and returns the cursor behind it. A server that has left meanwhile adds nothing.
-    pub fn copy(&mut self, name: &str, Batch { from, records, .. }: &Batch) -> Result<Cursor, LogError> {
+    pub fn copy(&mut self, name: &str, Batch { from, records, log, .. }: &Batch) -> Result<Cursor, LogError> {
         let Some(mut source) = self.note.sources.get(name).cloned() else { return Ok(Cursor::default()) };
+        // A log from a backup has the same identity, and begins with a known record.
+        let went_back = *from < source.cursor.offset && records.first().is_none_or(|(tag, _)| !self.note.seen.contains(*tag));
+        if went_back || source.log.zip(*log).is_some_and(|(before, now)| before != now) {
+            source.cursor = Cursor::default();
+        }
         self.add(records)?;
         let Cursor { offset, behind } = source.cursor;
         if *from > offset {
@@ -177,7 +189,7 @@ impl Ledger {
         }
         let behind = records.last().map(|(tag, _)| *tag).or(behind.filter(|_| *from == offset));
         let cursor = Cursor { offset: from.saturating_add(records.len() as u64), behind };
-        self.note.sources.insert(name.to_owned(), Followed { cursor, ..source });
+        self.note.sources.insert(name.to_owned(), Followed { cursor, log: *log, ..source });
         Ok(cursor)
     }
 
@@ -187,7 +199,7 @@ impl Ledger {
         let before = if lowest < offset && offset <= end { self.log.read_batch(offset - 1, 1, 0)?.pop() } else { None };
         let from = if before.is_some_and(|record| Some(self.log.tag_of(&record)) == behind) { offset } else { lowest };
         let records = self.read(from)?.into_iter().map(|record| (self.log.tag_of(&record), record.payload)).collect();
-        Ok(Batch { from, records, end })
+        Ok(Batch { from, records, end, log: Some(self.log.identity()) })
     }
 
     pub fn read(&mut self, from: u64) -> Result<Vec<Record>, LogError> {

@@ -15,6 +15,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use squall_raft::server::env::Env;
+use squall_raft::server::network::Standard;
 use tokio::sync::watch;
 
 pub use self::builder::ReplicatorBuilder;
@@ -29,16 +31,16 @@ const NAME_BYTES_MAX: usize = 255;
 ///
 /// Clones are cheap. It is closed in the background when the last one is dropped. A call whose future is dropped may still take effect.
 #[derive(Clone)]
-pub struct Replicator(Arc<Owner>);
+pub struct Replicator<E: Env = Standard>(Arc<Owner<E>>);
 
-struct Owner {
-    shared: Arc<Shared>,
+struct Owner<E: Env> {
+    shared: Arc<Shared<E>>,
     address: Option<String>,
     /// It has a receiver as long as the address is in use.
     listening: watch::Sender<()>,
 }
 
-impl Drop for Owner {
+impl<E: Env> Drop for Owner<E> {
     fn drop(&mut self) {
         drop(self.shared.close());
     }
@@ -85,7 +87,7 @@ impl fmt::Debug for ReplicatorError {
 }
 
 /// Servers.
-impl Replicator {
+impl<E: Env> Replicator<E> {
     /// The address at which others can follow this server, if it listens.
     #[must_use]
     pub fn address(&self) -> Option<&str> {
@@ -123,7 +125,7 @@ impl Replicator {
 
     /// The servers that are followed, in the order of their names.
     pub async fn sources(&self) -> Result<Vec<Source>, ReplicatorError> {
-        let source = |(name, Followed { address, cursor, missed })| {
+        let source = |(name, Followed { address, cursor, missed, .. })| {
             let lag = lock(&self.0.shared.following).get(&name).and_then(|following| following.lag.clone()).transpose();
             Source { name, address, offset: cursor.offset, missed, lag: lag.clone().ok().flatten(), trouble: lag.err() }
         };
@@ -139,7 +141,7 @@ impl Replicator {
 }
 
 /// Records. The offsets are those of this server's log. Each call fails as that of [`Log`](super::Log).
-impl Replicator {
+impl<E: Env> Replicator<E> {
     /// Appends a record, and returns its offset. It is durable at this server then.
     pub async fn append(&self, record: impl AsRef<[u8]>) -> Result<u64, ReplicatorError> {
         Ok(self.append_batch(&[record.as_ref()]).await?.start)
@@ -178,7 +180,7 @@ impl Replicator {
     }
 }
 
-impl fmt::Debug for Replicator {
+impl<E: Env> fmt::Debug for Replicator<E> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Replicator").field("name", &self.0.shared.name).field("address", &self.0.address).finish_non_exhaustive()
     }

@@ -5,8 +5,7 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex};
 
 use squall_raft::server::backoff::Backoff;
-use squall_raft::server::env::{Env, Listener as _};
-use squall_raft::server::network::{Connection, Standard};
+use squall_raft::server::env::{Env, Listener as _, Task as _};
 use tokio::sync::{Semaphore, oneshot, watch};
 
 use super::ReplicatorError;
@@ -27,32 +26,32 @@ const FOLLOWERS_MAX: usize = 512;
 const PULL_BYTES_MAX: u64 = 1_024;
 
 /// The state that the handles and the tasks of a replicator share.
-pub(super) struct Shared {
-    pub env: Standard,
+pub(super) struct Shared<E: Env> {
+    pub env: E,
     pub name: String,
     /// Only the environment's thread for work takes this lock. `None` once the replicator is closed.
     pub ledger: Mutex<Option<Ledger>>,
     /// The end of the durable records. `None` once the replicator is closed.
     pub durable: watch::Sender<Option<u64>>,
-    pub following: Mutex<BTreeMap<String, Following>>,
+    pub following: Mutex<BTreeMap<String, Following<E>>>,
 }
 
 /// The task that follows one server. It ends when this value is dropped.
-pub(super) struct Following {
-    task: <Standard as Env>::Task,
+pub(super) struct Following<E: Env> {
+    task: E::Task,
     /// The number of records that are left, or the last trouble; `None` before the first answer.
     pub lag: Option<Result<u64, String>>,
 }
 
-impl Drop for Following {
+impl<E: Env> Drop for Following<E> {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
-impl Shared {
+impl<E: Env> Shared<E> {
     /// Has the thread for work use the ledger, behind all earlier work. The work is done even if the future is dropped.
-    pub fn with<T, F>(self: &Arc<Self>, work: F) -> impl Future<Output = Result<T, ReplicatorError>> + use<T, F>
+    pub fn with<T, F>(self: &Arc<Self>, work: F) -> impl Future<Output = Result<T, ReplicatorError>> + use<T, F, E>
     where
         T: Send + 'static,
         F: FnOnce(&mut Ledger) -> Result<T, LogError> + Send + 'static,
@@ -61,11 +60,11 @@ impl Shared {
     }
 
     /// Ends the tasks, and frees the folder.
-    pub fn close(self: &Arc<Self>) -> impl Future<Output = Result<(), ReplicatorError>> + use<> {
+    pub fn close(self: &Arc<Self>) -> impl Future<Output = Result<(), ReplicatorError>> + use<E> {
         self.queue(|ledger| Some(ledger.take().map_or(Ok(()), |mut ledger| ledger.write_note())))
     }
 
-    fn queue<T, F>(self: &Arc<Self>, work: F) -> impl Future<Output = Result<T, ReplicatorError>> + use<T, F>
+    fn queue<T, F>(self: &Arc<Self>, work: F) -> impl Future<Output = Result<T, ReplicatorError>> + use<T, F, E>
     where
         T: Send + 'static,
         F: FnOnce(&mut Option<Ledger>) -> Option<Result<T, LogError>> + Send + 'static,
@@ -87,7 +86,7 @@ impl Shared {
     }
 
     /// Runs a task until the replicator is closed.
-    pub fn spawn(self: &Arc<Self>, task: impl Future<Output: Send> + Send + 'static) -> <Standard as Env>::Task {
+    pub fn spawn(self: &Arc<Self>, task: impl Future<Output: Send> + Send + 'static) -> E::Task {
         let shared = Arc::clone(self);
         self.env.spawn(async move {
             tokio::select! {
@@ -129,7 +128,7 @@ impl Shared {
         let mut cursor = source.unwrap_or_default().cursor;
         loop {
             send(env, &mut connection, &Pull { name: name.to_owned(), cursor }).await?;
-            let batch = receive::<Result<Batch, String>>(env, &mut connection, record_limit + 2 * BATCH_BYTES).await??;
+            let batch = receive::<Result<Batch, String>, E>(env, &mut connection, record_limit + 2 * BATCH_BYTES).await??;
             let (source, end) = (name.to_owned(), batch.end);
             cursor = self.with(move |ledger| ledger.copy(&source, &batch)).await.map_err(|error| error.to_string())?;
             self.note(name, Ok(end.saturating_sub(cursor.offset)));
@@ -137,7 +136,7 @@ impl Shared {
         }
     }
 
-    async fn dial(&self, address: &str) -> Result<Connection, String> {
+    async fn dial(&self, address: &str) -> Result<E::Stream, String> {
         let mut trouble = "found no address behind the name".to_owned();
         for address in in_time(&self.env, self.env.addresses(address)).await? {
             match in_time(&self.env, self.env.dial(&address)).await {
@@ -149,7 +148,7 @@ impl Shared {
     }
 
     /// The fields of a tuple are dropped in their order. So the address is free when the receiver is gone.
-    pub async fn listen(self: Arc<Self>, mut listener: (<Standard as Env>::Listener, watch::Receiver<()>)) {
+    pub async fn listen(self: Arc<Self>, mut listener: (E::Listener, watch::Receiver<()>)) {
         let places = Arc::new(Semaphore::new(FOLLOWERS_MAX));
         while let Ok(place) = Arc::clone(&places).acquire_owned().await {
             let shared = Arc::clone(&self);
@@ -161,7 +160,7 @@ impl Shared {
         }
     }
 
-    async fn serve(self: Arc<Self>, accepted: Connection) -> Result<(), String> {
+    async fn serve(self: Arc<Self>, accepted: E::Stream) -> Result<(), String> {
         let env = &self.env;
         let Some(mut connection) = in_time(env, env.admit(accepted)).await? else { return Ok(()) };
         let mut sent_to = None;

@@ -4,8 +4,7 @@
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use squall_raft::server::env::Env as _;
-use squall_raft::server::network::{Connection, Standard};
+use squall_raft::server::env::Env;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::ledger::Cursor;
@@ -29,7 +28,7 @@ pub(super) struct Pull {
 }
 
 /// Waits for one step of a connection.
-pub(super) async fn in_time<T>(env: &Standard, step: impl Future<Output = std::io::Result<T>>) -> Result<T, String> {
+pub(super) async fn in_time<T>(env: &impl Env, step: impl Future<Output = std::io::Result<T>>) -> Result<T, String> {
     tokio::select! {
         biased;
         done = step => done.map_err(|error| match error.kind() {
@@ -40,16 +39,16 @@ pub(super) async fn in_time<T>(env: &Standard, step: impl Future<Output = std::i
     }
 }
 
-pub(super) async fn send(env: &Standard, connection: &mut Connection, message: &(impl Serialize + Sync)) -> Result<(), String> {
+pub(super) async fn send<E: Env>(env: &E, connection: &mut E::Stream, message: &(impl Serialize + Sync)) -> Result<(), String> {
     for step in seal(MAGIC, [], &encode(message, Vec::new())).chunks(STEP_BYTES) {
         in_time(env, connection.write_all(step)).await?;
     }
     in_time(env, connection.flush()).await
 }
 
-pub(super) async fn receive<T: DeserializeOwned>(
-    env: &Standard,
-    connection: &mut Connection,
+pub(super) async fn receive<T: DeserializeOwned, E: Env>(
+    env: &E,
+    connection: &mut E::Stream,
     bytes_max: u64,
 ) -> Result<T, String> {
     let mut head = [0; HEAD_BYTES];

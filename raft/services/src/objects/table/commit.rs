@@ -3,47 +3,30 @@
 //! The client reads the objects and the unique entries that a commit concerns, and checks them. Its transaction then holds only
 //! if none of them has changed since. Otherwise the client reads again, which mostly finds the error.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use serde::de::IgnoredAny;
 use squall_raft::server::env::Env;
 
-use super::{Object, decode, entry_key, object_key};
+use super::Object;
+use super::action::{Action, Claim, Expects};
+use super::layout::{entry_key, id_of, prefix_of};
+use crate::mutants;
 use crate::objects::error::Error;
 use crate::objects::item::{Item, Revision};
 use crate::objects::keys::Keys;
 use crate::objects::store::Store;
-use crate::objects::txn::{Condition, Op, Txn};
+use crate::objects::txn::{Condition, Op, Relation, Target, Txn};
+
+/// A commit reads again so often if a compaction passes its reads.
+const REPEATS_MAX: usize = 16;
 
 /// Changes of objects in any tables, for [`Store::commit`]. All of them take effect, or none.
 #[derive(Clone, Debug, Default)]
 #[must_use = "`Store::commit` carries it out"]
-pub struct Commit(Vec<Result<Action, Error>>);
-
-#[derive(Clone, Debug)]
-struct Action {
-    table: &'static str,
-    id: String,
-    key: Bytes,
-    expects: Expects,
-    /// `None` for a removal.
-    value: Option<Bytes>,
-    entries: Vec<Entry>,
-}
-
-#[derive(Clone, Copy, Debug)]
-enum Expects {
-    Nothing,
-    AnyVersion,
-    Version(Revision),
-}
-
-#[derive(Clone, Debug)]
-struct Entry {
-    key: Bytes,
-    /// The index and the value, if the index is unique.
-    unique: Option<(&'static str, String)>,
+pub struct Commit {
+    actions: Vec<Result<Action, Error>>,
+    when: Vec<Condition>,
 }
 
 impl Commit {
@@ -72,97 +55,141 @@ impl Commit {
         self.with(Ok(Action::removing::<T>(id, Expects::Version(version))))
     }
 
-    fn with(mut self, action: Result<Action, Error>) -> Self {
-        self.0.push(action);
+    /// Adds a condition, such as that a lock is still held. The commit fails with [`Error::Unmet`] unless all of them hold.
+    pub fn when(mut self, condition: Condition) -> Self {
+        self.when.push(condition);
         self
     }
-}
 
-impl Action {
-    fn removing<T: Object>(id: &str, expects: Expects) -> Self {
-        Self { table: T::TABLE, id: id.to_owned(), key: object_key::<T>(id), expects, value: None, entries: Vec::new() }
-    }
-
-    fn writing<T: Object>(object: &T, expects: Expects) -> Result<Self, Error> {
-        let mut action = Self::removing::<T>(&object.id(), expects);
-        for index in T::INDEXES {
-            action.entries.extend((index.values)(object).into_iter().map(|value| Entry {
-                key: entry_key::<T>(index.name, &value, if index.is_unique { "" } else { &action.id }),
-                unique: index.is_unique.then_some((index.name, value)),
-            }));
-        }
-        let (keys, mut value) = (Vec::from_iter(action.entries.iter().map(|entry| &entry.key)), Vec::new());
-        ciborium::into_writer(&(keys, object), &mut value).map_err(|error| match error {
-            ciborium::ser::Error::Value(why) => action.misfit(why),
-            ciborium::ser::Error::Io(why) => action.misfit(why.to_string()),
-        })?;
-        Ok(Self { value: Some(value.into()), ..action })
-    }
-
-    fn misfit(&self, why: String) -> Error {
-        Error::Encoding { table: self.table.to_owned(), id: self.id.clone(), why }
-    }
-
-    /// Checks the present item of the object, and returns the keys of its entries.
-    fn check(&self, present: Option<&Item>) -> Result<Vec<Bytes>, Error> {
-        let (table, id) = (self.table.to_owned(), self.id.clone());
-        match (self.expects, present) {
-            (Expects::Nothing, None) => Ok(Vec::new()),
-            (Expects::Nothing, Some(_)) => Err(Error::Exists { table, id }),
-            (_, None) => Err(Error::NotFound { table, id }),
-            (Expects::Version(expected), Some(item)) if item.modified != expected => {
-                Err(Error::Stale { table, id, expected, found: item.modified })
-            }
-            (_, Some(item)) => decode::<IgnoredAny>(item).map(|(keys, _)| keys).map_err(|why| self.misfit(why)),
-        }
+    fn with(mut self, action: Result<Action, Error>) -> Self {
+        self.actions.push(action);
+        self
     }
 }
 
 /// Tables.
 impl<E: Env> Store<E> {
     /// Carries out changes of objects as one revision, and returns it. It is the new version of each object.
-    pub async fn commit(&self, commit: Commit) -> Result<Revision, Error> {
-        let actions = commit.0.into_iter().collect::<Result<Vec<_>, _>>()?;
-        let mut keys = Vec::from_iter(actions.iter().map(|action| action.key.clone()));
-        keys.sort();
-        if let Some(twice) = keys.windows(2).find(|pair| pair[0] == pair[1]) {
-            return Err(Error::DuplicateKey { key: twice[0].clone() });
+    pub async fn commit(&self, Commit { actions, when }: Commit) -> Result<Revision, Error> {
+        let (actions, mut keys) = (actions.into_iter().collect::<Result<Vec<_>, _>>()?, BTreeSet::new());
+        if let Some(twice) = actions.iter().find(|action| !keys.insert(action.key.clone())) {
+            return Err(Error::DuplicateKey { key: twice.key.clone() });
         }
-        let entries = actions.iter().flat_map(|action| &action.entries);
-        keys.extend(entries.filter(|entry| entry.unique.is_some()).map(|entry| entry.key.clone()));
-        loop {
-            let present = BTreeMap::from_iter(keys.iter().zip(self.get_all(&keys, None).await?));
-            let committed = self.txn(transaction(&actions, &present)?).await?;
-            if committed.succeeded {
-                return Ok(committed.revision);
-            }
-        }
+        Write { actions, when, rivals: Rivals::All }.carry_out(&self.linearizable()).await
     }
 }
 
-fn transaction(actions: &[Action], present: &BTreeMap<&Bytes, Option<Item>>) -> Result<Txn, Error> {
-    let unchanged =
-        |(key, item): (&&Bytes, &Option<Item>)| Condition::modified(key, item.as_ref().map_or(Revision(0), |item| item.modified));
-    let mut txn = Txn { when: present.iter().map(unchanged).collect(), ..Txn::new() };
-    // The id in each entry of these objects, before and afterwards.
-    let (mut before, mut afterwards) = (BTreeMap::new(), BTreeMap::new());
-    for action in actions {
-        before.extend(action.check(present[&action.key].as_ref())?.into_iter().map(|key| (key, &action.id)));
-        let key = action.key.clone();
-        txn.then.push(match action.value.clone() {
-            Some(value) => Op::Put { key, value, lease: None },
-            None => Op::Delete(Keys::One(key)),
-        });
-    }
-    for (action, Entry { key, unique }) in actions.iter().flat_map(|action| action.entries.iter().map(move |it| (action, it))) {
-        let rival = afterwards.insert(key, &action.id).filter(|other| **other != action.id).cloned();
-        let holder = present.get(key).and_then(Option::as_ref).filter(|_| !before.contains_key(key));
-        let by = rival.or_else(|| holder.map(|item| String::from_utf8_lossy(&item.value).into_owned()));
-        if let (Some((index, value)), Some(by)) = (unique, by) {
-            return Err(Error::Taken { table: action.table.to_owned(), index: (*index).to_owned(), value: value.clone(), by });
+/// A commit that names each object once.
+pub(super) struct Write {
+    pub actions: Vec<Action>,
+    pub when: Vec<Condition>,
+    pub rivals: Rivals,
+}
+
+/// The objects that must not have the unique values of a commit.
+#[derive(PartialEq)]
+pub(super) enum Rivals {
+    All,
+    /// Those with an entry. A build comes to the others later.
+    Indexed,
+}
+
+/// The items of some keys at one revision.
+type Items = BTreeMap<Bytes, Item>;
+
+/// Unique values by the keys of their entries.
+type Claims<'a> = BTreeMap<&'a Bytes, (&'a Action, &'a Claim)>;
+
+impl Write {
+    pub async fn carry_out<E: Env>(&self, store: &Store<E>) -> Result<Revision, Error> {
+        let mut repeats = 0..REPEATS_MAX;
+        loop {
+            let refusal = match self.prepare(store).await {
+                Ok(txn) => match store.txn(txn).await? {
+                    committed if committed.succeeded => return Ok(committed.revision),
+                    _ => Ok(()),
+                },
+                Err(Error::Compacted { .. }) if repeats.next().is_some() => continue,
+                Err(error @ Error::Cluster(_)) => return Err(error),
+                Err(error) => Err(error),
+            };
+            // A former holder of a lock must hear of that, and not of the objects that its successor has changed.
+            if !self.when.is_empty() && !store.txn(Txn { when: self.when.clone(), ..Txn::new() }).await?.succeeded {
+                return Err(Error::Unmet);
+            }
+            refusal?;
         }
     }
-    txn.then.extend(before.keys().filter(|key| !afterwards.contains_key(key)).map(Op::delete));
-    txn.then.extend(afterwards.iter().filter(|(key, id)| before.get(**key) != Some(id)).map(|(key, id)| Op::put(key, id)));
-    Ok(txn)
+
+    fn claims(&self) -> impl Iterator<Item = (&Action, &Claim)> {
+        self.actions.iter().flat_map(|action| action.claims.iter().map(move |claim| (action, claim)))
+    }
+
+    async fn prepare<E: Env>(&self, store: &Store<E>) -> Result<Txn, Error> {
+        let mut keys = Vec::from_iter(self.actions.iter().map(|action| Keys::One(action.key.clone())));
+        keys.extend(self.claims().map(|(_, claim)| Keys::prefix(&claim.key)));
+        let (items, revision) = store.get_all(&keys, None).await?;
+        let present = Items::from_iter(items.into_iter().map(|item| (item.key.clone(), item)));
+        let (mut txn, new) = self.transaction(&present)?;
+        if !mutants::is_on("objects/unique-value-has-no-condition") {
+            let unchanged = |key| Condition::new(Keys::prefix(key), Relation::Less, Target::Modified(revision.next()));
+            txn.when.extend(new.keys().map(unchanged));
+        }
+        if !mutants::is_on("objects/commit-ignores-its-condition") {
+            txn.when.extend(self.when.iter().cloned());
+        }
+        if self.rivals == Rivals::All && !mutants::is_on("objects/unique-index-omits-older-objects") {
+            let indexes = BTreeMap::from_iter(new.values().map(|(action, claim)| ((action.table, claim.index), *action)));
+            for ((table, index), action) in indexes {
+                for item in store.unindexed(table, index, revision).await?.iter().filter(|item| !present.contains_key(&item.key))
+                {
+                    let values = (action.values_of)(item, index)?;
+                    if let Some((_, claim)) = values.iter().find_map(|value| new.get(&entry_key(table, index, value, ""))) {
+                        return Err(action.taken(claim, id_of(table, &item.key)));
+                    }
+                }
+            }
+        }
+        Ok(txn)
+    }
+
+    /// Returns the changes, and the unique values that are new to their objects.
+    fn transaction(&self, present: &Items) -> Result<(Txn, Claims<'_>), Error> {
+        // The id in each entry of these objects, before and afterwards.
+        let (mut txn, mut before, mut afterwards) = (Txn::new(), BTreeMap::new(), BTreeMap::new());
+        let is_entry = |key: &Bytes| prefix_of(key) != Some(key);
+        for action in &self.actions {
+            let item = present.get(&action.key);
+            let (list, op) = action.replace(item)?;
+            if !mutants::is_on("objects/commit-overwrites-a-change") {
+                txn.when.push(Condition::modified(&action.key, item.map_or(Revision(0), |item| item.modified)));
+            }
+            txn.then.push(op);
+            before.extend(list.into_iter().filter(is_entry).map(|key| (key, &action.id)));
+            afterwards.extend(action.list.iter().filter(|key| is_entry(key)).map(|key| (key, &action.id)));
+        }
+        if !mutants::is_on("objects/update-keeps-old-entries") {
+            txn.then.extend(before.keys().filter(|key| !afterwards.contains_key(key)).map(Op::delete));
+        }
+        txn.then.extend(afterwards.iter().filter(|(key, id)| before.get(**key) != Some(id)).map(|(key, id)| Op::put(key, id)));
+        Ok((txn, self.new_claims(present, &before)?))
+    }
+
+    /// Checks the unique values against each other and against the entries of other objects.
+    fn new_claims(&self, present: &Items, before: &BTreeMap<Bytes, &String>) -> Result<Claims<'_>, Error> {
+        let mut claims = Claims::new();
+        for (action, claim) in self.claims() {
+            if let Some((rival, _)) = claims.insert(&claim.key, (action, claim)).filter(|(other, _)| other.id != action.id) {
+                return Err(action.taken(claim, rival.id.clone()));
+            }
+        }
+        claims.retain(|key, (action, _)| before.get(*key) != Some(&&action.id));
+        for (action, claim) in claims.values() {
+            let mut entries = present.range::<Bytes, _>(&claim.key..).take_while(|(key, _)| key.starts_with(&claim.key));
+            if let Some((_, entry)) = entries.find(|(key, _)| !before.contains_key(*key)) {
+                return Err(action.taken(claim, String::from_utf8_lossy(&entry.value).into_owned()));
+            }
+        }
+        Ok(claims)
+    }
 }

@@ -1,20 +1,21 @@
 //! Typed tables on top of keys and transactions. The members run none of the user's code.
 //!
-//! ```text
-//!  an object:           table \0 TABLE \0 \0 ID                    -> (the keys of its index entries, the object) in CBOR
-//!  an index entry:      table \0 TABLE \0 INDEX \0 LENGTH:VALUE ID -> ID
-//!  a unique one:        the same without the ID in its key
-//! ```
-//!
-//! An object keeps the keys of its entries, so they are removed with it even if the type's indexes have changed since.
+//! Read next: `layout` has the bytes, and `action`, `fields` and `commit` write them. `coverage`, `unindexed` and `build` deal with
+//! the objects that an index lacks.
 
+mod action;
+mod build;
 mod commit;
+mod coverage;
+mod fields;
+mod layout;
+mod unindexed;
+mod view;
 
 use std::marker::PhantomData;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use bytes::Bytes;
 use futures_core::Stream;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -22,6 +23,10 @@ use squall_raft::server::env::Env;
 use squall_raft::server::network::Standard;
 
 pub use self::commit::Commit;
+pub(super) use self::coverage::Coverage;
+use self::layout::{decode, entry_key, id_of, object_key, split};
+pub(super) use self::unindexed::Scans;
+pub use self::view::View;
 use super::error::Error;
 use super::item::{Change, Event, Item, Revision};
 use super::keys::Keys;
@@ -29,15 +34,16 @@ use super::store::Store;
 use super::txn::{Op, Outcome, Range, Txn};
 use super::watch::Watch;
 use crate::link::other_answer;
+use crate::mutants;
 
-/// The keys that one request reads. Even the longest ones fit into a transaction.
-const READS_MAX: usize = 200;
+/// The ranges that one request reads. Even the longest ones fit into a transaction.
+const READS_MAX: usize = 110;
 
 /// A type whose values are kept in a table.
 pub trait Object: Serialize + DeserializeOwned + 'static {
     /// The name of the table.
     const TABLE: &'static str;
-    /// The secondary indexes. A new one finds an older object only after that object was updated.
+    /// The secondary indexes. A new one is slow until [`Table::build_indexes`] has run.
     const INDEXES: &'static [Index<Self>] = &[];
 
     /// The id of this object in its table.
@@ -113,22 +119,23 @@ impl<E: Env> Store<E> {
         Table(self.clone(), PhantomData)
     }
 
-    /// The item of each key, all at one revision. `None` stands for the present one.
-    async fn get_all(&self, keys: &[Bytes], mut revision: Option<Revision>) -> Result<Vec<Option<Item>>, Error> {
+    /// The items of some ranges, and the one revision that was read. `None` stands for the present one.
+    async fn get_all(&self, mut ranges: &[Keys], mut revision: Option<Revision>) -> Result<(Vec<Item>, Revision), Error> {
         let mut items = Vec::new();
-        while items.len() < keys.len() {
-            let read = |key: &Bytes| Op::Range(Range { revision, ..Range::new(Keys::One(key.clone())) });
-            let txn = Txn { then: keys[items.len()..].iter().take(READS_MAX).map(read).collect(), ..Txn::new() };
+        while !ranges.is_empty() {
+            let read = |keys: &Keys| Op::Range(Range { revision, ..Range::new(keys.clone()) });
+            let txn = Txn { then: ranges.iter().take(READS_MAX).map(read).collect(), ..Txn::new() };
             for outcome in self.txn(txn).await?.outcomes {
-                let Outcome::Found(mut found) = outcome else { return Err(other_answer()) };
+                let (Outcome::Found(found), Some(keys)) = (outcome, ranges.split_off_first()) else { return Err(other_answer()) };
+                revision = Some(found.revision);
                 if found.more {
+                    items.extend(self.range(Range::new(keys.clone()).at(found.revision)).await?.items);
                     break;
                 }
-                revision = Some(found.revision);
-                items.push(found.items.pop());
+                items.extend(found.items);
             }
         }
-        Ok(items)
+        Ok((items, revision.unwrap_or_default()))
     }
 }
 
@@ -150,35 +157,54 @@ impl<T: Object, E: Env> Table<T, E> {
 
     /// The object with an id.
     pub async fn get(&self, id: &str) -> Result<Option<Versioned<T>>, Error> {
-        self.0.get(object_key::<T>(id)).await?.as_ref().map(versioned).transpose()
+        self.get_at(id, None).await
+    }
+
+    async fn get_at(&self, id: &str, revision: Option<Revision>) -> Result<Option<Versioned<T>>, Error> {
+        self.0.range(Range { revision, ..Range::new(object_key(T::TABLE, id)) }).await?.items.first().map(versioned).transpose()
     }
 
     /// Waits until an object with this id exists. It has no time limit.
     pub async fn wait_for(&self, id: &str) -> Result<Versioned<T>, Error> {
-        versioned(&self.0.wait_for(object_key::<T>(id)).await?)
+        versioned(&self.0.wait_for(object_key(T::TABLE, id)).await?)
     }
 
     /// All objects in the order of their ids, and the revision that was read.
     pub async fn list(&self) -> Result<(Vec<Versioned<T>>, Revision), Error> {
-        let found = self.0.range(Keys::prefix(object_key::<T>(""))).await?;
+        self.list_at(None).await
+    }
+
+    async fn list_at(&self, revision: Option<Revision>) -> Result<(Vec<Versioned<T>>, Revision), Error> {
+        let found = self.0.range(Range { revision, ..Range::new(Keys::prefix(object_key(T::TABLE, ""))) }).await?;
         Ok((found.items.iter().map(versioned).collect::<Result<_, _>>()?, found.revision))
     }
 
-    /// The objects that have a value in an index, in the order of their ids.
+    /// The objects that have a value in an index, in the order of their ids. It also reads each object that the index lacks.
     pub async fn find(&self, index: &str, value: &str) -> Result<Vec<Versioned<T>>, Error> {
+        self.find_at(index, value, None).await
+    }
+
+    async fn find_at(&self, index: &str, value: &str, revision: Option<Revision>) -> Result<Vec<Versioned<T>>, Error> {
         if T::INDEXES.iter().all(|known| known.name != index) {
             let known = T::INDEXES.iter().map(|known| known.name.to_owned()).collect();
             return Err(Error::NoIndex { table: T::TABLE.to_owned(), index: index.to_owned(), known });
         }
-        let entries = self.0.range(Keys::prefix(entry_key::<T>(index, value, ""))).await?;
-        let keys = Vec::from_iter(entries.items.iter().map(|entry| object_key::<T>(&String::from_utf8_lossy(&entry.value))));
-        self.0.get_all(&keys, Some(entries.revision)).await?.iter().flatten().map(versioned).collect()
+        let entries = self.0.range(Range { revision, ..Range::new(Keys::prefix(entry_key(T::TABLE, index, value, ""))) }).await?;
+        let key = |entry: &Item| Keys::One(object_key(T::TABLE, &String::from_utf8_lossy(&entry.value)));
+        let keys = Vec::from_iter(entries.items.iter().map(key));
+        let (mut items, revision) = self.0.get_all(&keys, Some(entries.revision)).await?;
+        for item in self.0.unindexed(T::TABLE, index, revision).await? {
+            let has_value = values_in(index, &versioned::<T>(&item)?.object).iter().any(|own| own == value);
+            items.extend((has_value && !mutants::is_on("objects/find-omits-older-objects")).then_some(item));
+        }
+        items.sort_by(|one, other| one.key.cmp(&other.key));
+        items.iter().map(versioned).collect()
     }
 
     /// The changes of the table from a revision on, such as the one behind that of [`Self::list`].
     #[must_use]
     pub fn watch(&self, from: Revision) -> ObjectWatch<T, E> {
-        ObjectWatch(self.0.watch_with_previous(Keys::prefix(object_key::<T>("")), from), PhantomData)
+        ObjectWatch(self.0.watch_with_previous(Keys::prefix(object_key(T::TABLE, "")), from), PhantomData)
     }
 }
 
@@ -214,24 +240,11 @@ fn typed<T: Object>(change: &Change) -> Result<Change<ObjectEvent<T>>, Error> {
     Ok(Change { revision: change.revision, events: change.events.iter().map(event).collect::<Result<_, _>>()? })
 }
 
-fn object_key<T: Object>(id: &str) -> Bytes {
-    format!("table\0{}\0\0{id}", T::TABLE).into()
-}
-
-fn entry_key<T: Object>(index: &str, value: &str, id: &str) -> Bytes {
-    format!("table\0{}\0{index}\0{}:{value}{id}", T::TABLE, value.len()).into()
+fn values_in<T: Object>(index: &str, object: &T) -> Vec<String> {
+    T::INDEXES.iter().filter(|known| known.name == index).flat_map(|index| (index.values)(object)).collect()
 }
 
 fn versioned<T: Object>(item: &Item) -> Result<Versioned<T>, Error> {
-    let id = || String::from_utf8_lossy(item.key.get(object_key::<T>("").len()..).unwrap_or_default()).into_owned();
-    let (_, object) = decode(item).map_err(|why| Error::Encoding { table: T::TABLE.to_owned(), id: id(), why })?;
-    Ok(Versioned { object, version: item.modified })
-}
-
-/// The keys of an object's index entries, and the object.
-fn decode<T: DeserializeOwned>(item: &Item) -> Result<(Vec<Bytes>, T), String> {
-    ciborium::from_reader(&item.value[..]).map_err(|error| match error {
-        ciborium::de::Error::Semantic(_, why) => why,
-        _ => "its value is not an object in CBOR".to_owned(),
-    })
+    let misfit = |why| Error::Encoding { table: T::TABLE.to_owned(), id: id_of(T::TABLE, &item.key), why };
+    Ok(Versioned { object: split(&item.value).and_then(|(_, object)| decode(object)).map_err(misfit)?, version: item.modified })
 }

@@ -3,12 +3,13 @@
 use std::ops::Range;
 use std::path::PathBuf;
 
-use squall_raft::server::handle::Builder;
+use squall_raft::server::handle::{Builder, restore};
 use squall_raft::server::network::{MemNetwork, Standard};
-use squall_raft::{ClusterClient, Failure, Native, Raft};
+use squall_raft::status::ProblemKind;
+use squall_raft::{ClusterClient, Failure, Folder, Native, Raft};
 use squall_services::commit_log::{BATCH_BYTES_MAX, CommitLog, DistributedLog, Error, Log, LogError, RECORD_BYTES_MAX};
 
-use super::{files, flip, folder, record};
+use super::{files, flip, folder, has_problem, record};
 use crate::{LONG, soon, until};
 
 struct Cluster {
@@ -129,25 +130,113 @@ async fn a_learner_joins_and_the_leader_leaves() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn another_member_reads_a_damaged_record_and_the_remedy_works() {
+async fn damage_at_each_member_is_repaired_and_stops_no_backup_or_join() {
     let (mut cluster, log) = Cluster::of("damage", 3).await;
     append(&log, 0..120).await;
-    for member in &cluster.members {
-        member.barrier().await.unwrap();
+    for at in 0..3 {
+        cluster.members[at].barrier().await.unwrap();
+        cluster.members[at].snapshot().await.unwrap();
+        flip(&cluster.segments(at).pop().unwrap(), &record(7 + at as u64));
     }
-    until(async || (0..3).all(|at| cluster.segments(at).len() == 1)).await;
-    flip(&cluster.segments(0)[0], &record(7));
-    assert_eq!(DistributedLog::at(&cluster.members[0]).unwrap().read_relaxed(7).await.unwrap(), record(7));
-
     cluster.members[0].shutdown().await.unwrap();
-    let refused = CommitLog::builder(cluster.folder.join("0")).err().unwrap().to_string();
-    assert!(refused.contains("wrong checksum") && refused.contains("remove this member's folder `records`"), "{refused}");
-    std::fs::remove_dir_all(cluster.folder.join("0/records")).unwrap();
-    soon(cluster.start(0)).await;
-    (1..3).for_each(|at| flip(&cluster.segments(at)[0], &record(7)));
-    assert_eq!(log.follow(7).next().await.unwrap().payload, record(7));
+    cluster.start(0).await;
+    until(async || (0..3).all(|at| !files(&cluster.folder.join(format!("{at}/records/log")), ".patch").is_empty())).await;
+    until(async || backup(&log).await.is_ok()).await;
+    cluster.members.push(cluster.builder(3).learner().start().await.unwrap());
+    until(async || (0..4).all(|at| files(&cluster.folder.join(format!("{at}/log")), ".data").is_empty())).await;
 
-    flip(cluster.segments(0).last().unwrap(), &record(7));
+    cluster.network.disconnect_all();
+    for member in &cluster.members {
+        for offset in 6..11 {
+            assert_eq!(DistributedLog::at(member).unwrap().within(LONG).read_relaxed(offset).await.unwrap(), record(offset));
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lost_files_come_back_from_the_others() {
+    let (mut cluster, log) = Cluster::of("lost", 3).await;
+    append(&log, 0..120).await;
+    for at in 0..2 {
+        cluster.members[at].barrier().await.unwrap();
+        cluster.members[at].shutdown().await.unwrap();
+        match at {
+            0 => std::fs::remove_dir_all(cluster.folder.join("0/records")).unwrap(),
+            _ => [cluster.segments(at).swap_remove(0), cluster.folder.join("1/records/boot")]
+                .map(std::fs::remove_file)
+                .into_iter()
+                .for_each(Result::unwrap),
+        }
+        cluster.start(at).await;
+        until(async || cluster.members[at].snapshot().await.is_ok()).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_only_member_tells_its_damage_and_truncates_it_away() {
+    let (mut cluster, log) = Cluster::of("alone", 1).await;
+    append(&log, 0..120).await;
+    flip(&cluster.segments(0)[0], &record(7));
+    until(async || has_problem(&cluster.members[0], ProblemKind::Damage)).await;
     assert!(matches!(log.read(7).await, Err(Error::Unreadable(why)) if why.contains(".segment")));
-    append(&log, 120..121).await;
+    assert_eq!(log.read(8).await.unwrap(), record(8));
+    assert_eq!(log.truncate(8).await.unwrap().bytes, 11_200);
+    until(async || !has_problem(&cluster.members[0], ProblemKind::Damage)).await;
+    cluster.members[0].shutdown().await.unwrap();
+    cluster.start(0).await;
+    assert_eq!(log.read_batch(8, 999).await.unwrap().len(), 112);
+}
+
+async fn backup(log: &DistributedLog) -> Result<Vec<u8>, Failure> {
+    let (mut backup, mut bytes) = (log.cluster().backup().await?, Vec::new());
+    while let Some(part) = backup.next().await? {
+        bytes.extend(part);
+    }
+    Ok(bytes)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn readers_of_the_time_before_a_restore_get_an_error() {
+    let (mut cluster, log) = Cluster::of("restore", 3).await;
+    for fill in 0..5 {
+        log.append(vec![fill; 400_000]).await.unwrap();
+    }
+    let saved = backup(&log).await;
+    append(&log, 5..9).await;
+    let (mut running, folder) = (log.follow(9), cluster.folder.join("0"));
+    for member in &cluster.members {
+        member.shutdown().await.unwrap();
+    }
+    cluster.list.truncate(1);
+    std::fs::remove_dir_all(&folder).unwrap();
+    restore(&saved.unwrap()[..], Folder::open(&folder).unwrap()).unwrap();
+    cluster.start(0).await;
+
+    let log = DistributedLog::at(&cluster.members[0]).unwrap();
+    append(&log, 5..12).await;
+    assert!(matches!(soon(running.next()).await, Err(Error::Cluster(Failure::NoMember(_)))));
+    assert!(matches!(log.resume(running.position()).next().await, Err(Error::Restored { restored_at: Some(5), .. })));
+    assert_eq!(log.resume(log.position(4)).next().await.unwrap().payload, vec![4; 400_000]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_learner_reads_its_own_copy_and_appends_nothing_without_forwarding() {
+    let (cluster, log) = Cluster::of("own", 1).await;
+    append(&log, 0..1).await;
+    let learner = cluster.builder(1).learner().start().await.unwrap().within(LONG);
+    let own = DistributedLog::at(&learner.without_forwarding()).unwrap();
+    assert!(matches!(own.append("").await, Err(Error::Cluster(Failure::Refused(_)))));
+    cluster.members[0].shutdown().await.unwrap();
+    assert_eq!(own.read_relaxed(0).await.unwrap(), record(0));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_truncation_within_a_segment_without_any_file_halts_nobody() {
+    let (cluster, log) = Cluster::of("deleted", 1).await;
+    for _ in 0..20 {
+        log.append(vec![7; 1_000_000]).await.unwrap();
+    }
+    let oldest = cluster.segments(0).swap_remove(0);
+    ["lengths", "index", "segment"].iter().for_each(|kind| std::fs::remove_file(oldest.with_extension(kind)).unwrap());
+    assert_eq!(log.truncate(2).await.unwrap().bytes, 18_000_000);
 }

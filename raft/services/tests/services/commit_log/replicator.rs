@@ -134,3 +134,20 @@ async fn each_mistake_is_named() {
     assert_eq!(tokio::join!(a.next_batch(1), a.close(), a.close()), (Err(ReplicatorError::Closed), Ok(()), Ok(())));
     assert!(start("a", "b", "127.0.0.1:0").await.unwrap_err().to_string().contains(r#"found the log of the server "a""#));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_new_log_at_a_source_counts_the_records_that_it_has_removed() {
+    let network = MemNetwork::new();
+    let (source, copy) = (start(&network, "a", &Volume::new()).await, start(&network, "b", &Volume::new()).await);
+    source.append_batch(&["old"; 5]).await.unwrap();
+    copy.join("a", "a:1").await.unwrap();
+    records(&copy, 5).await;
+    network.disconnect("a:1", "b:1");
+    source.close().await.unwrap();
+    let source = start(&network, "a", &Volume::new()).await;
+    source.append_batch(&["new"; 8]).await.unwrap();
+    source.truncate(5).await.unwrap();
+    network.connect_all();
+    records(&copy, 8).await;
+    assert_eq!(copy.sources().await.unwrap()[0].missed, 5);
+}

@@ -102,3 +102,16 @@ async fn a_store_within_a_member_says_when_that_has_ended() {
     assert_eq!(store.put("a", "").await, Err(Failure::Stopped.into()));
     assert_eq!(crate::soon(watch.next()).await, Err(Failure::Stopped.into()));
 }
+
+#[tokio::test]
+async fn deletions_make_room_within_their_transaction_and_each_limit_is_set_alone() {
+    let store = single().await;
+    store.put("job", bytes(500)).await.unwrap();
+    store.set_history(5, 10_000).await.unwrap();
+    store.set_quota(759).await.unwrap();
+    assert_eq!(store.usage().await.unwrap().settings, Settings::default().with_quota(759).with_history(5, 10_000));
+    let exchange =
+        |count| Txn::new().then(Op::delete("job")).then(Op::delete(Keys::prefix("j"))).then(Op::put("end", bytes(count)));
+    assert_eq!(store.txn(exchange(501)).await, Err(Error::Quota { needed: 760, quota: 759 }));
+    store.txn(exchange(500)).await.unwrap();
+}

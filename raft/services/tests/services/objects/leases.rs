@@ -64,7 +64,7 @@ async fn a_holder_without_a_cluster_is_told_that_its_lease_is_lost() {
     cluster.stop(0).await;
     assert_eq!(soon(store.keep_alive(lease)).await, Error::LeaseLost(lease.id()));
 
-    // The timer begins anew with the member.
+    // The lease ends after the restart.
     cluster.start(0).await;
     while store.lease(lease.id()).await.is_ok() {
         tokio::time::sleep(Duration::from_millis(50)).await;

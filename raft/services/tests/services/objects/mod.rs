@@ -1,5 +1,6 @@
 //! The object store on real handles, with a network and disks in memory.
 
+mod indexes;
 mod keys;
 mod leases;
 mod setup;

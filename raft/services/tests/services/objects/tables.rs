@@ -1,10 +1,12 @@
 //! Typed tables.
 
-use serde::{Deserialize, Serialize};
-use squall_services::objects::{Commit, Error, Index, Keys, Object, ObjectEvent, Revision, Table};
+use std::time::Duration;
 
-use super::setup::single;
-use crate::soon;
+use serde::{Deserialize, Serialize};
+use squall_services::objects::{Commit, Condition, Error, Index, Keys, Object, ObjectEvent, Revision, Table};
+
+use super::setup::{Cluster, single};
+use crate::{LONG, soon};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Task {
@@ -120,4 +122,45 @@ async fn updates_at_the_same_time_lose_nothing() {
         soon(adder).await.unwrap().unwrap();
     }
     assert_eq!(counters.get("only").await.unwrap().unwrap().object, Counter(12));
+}
+
+#[tokio::test]
+async fn a_commit_that_depends_on_a_lock_fails_once_that_is_lost() {
+    let store = single().await;
+    let lease = store.grant(LONG).await.unwrap().id();
+    let held = Commit::new().when(Condition::modified("lock", store.put_with_lease("lock", "", lease).await.unwrap()));
+    let version = store.commit(held.clone().create(&Counter(0))).await.unwrap();
+    assert!(matches!(store.commit(held.clone().create(&Counter(0))).await, Err(Error::Exists { .. })));
+    store.revoke(lease).await.unwrap();
+    for commit in [held.clone().update(&Counter(1), version), held.clone().create(&Counter(1)), held] {
+        assert_eq!(soon(store.commit(commit)).await, Err(Error::Unmet));
+    }
+    assert_eq!(store.table::<Counter>().get("only").await.unwrap().unwrap().version, version);
+}
+
+#[tokio::test]
+async fn a_view_has_several_tables_at_one_revision() {
+    let store = single().await;
+    let version = store.commit(Commit::new().create(&task("a", "one", &[])).create(&Counter(1))).await.unwrap();
+    let view = store.view().await.unwrap();
+    let later = store.commit(Commit::new().remove::<Task>("a").update(&Counter(0), version)).await.unwrap();
+    assert_eq!((view.revision(), view.get("only").await.unwrap().map(|it| it.object)), (version, Some(Counter(1))));
+    assert_eq!([view.list::<Task>().await, view.find("name", "one").await].map(|all| all.unwrap().len()), [1, 1]);
+    store.compact(later).await.unwrap();
+    assert!(matches!(view.list::<Task>().await, Err(Error::Compacted { .. })));
+}
+
+#[tokio::test]
+async fn a_member_reads_its_own_copy_without_a_quorum() {
+    let mut cluster = Cluster::of(3).await;
+    let stores = [cluster.at(0), cluster.outside().await];
+    stores[0].table().create(&task("a", "one", &[])).await.unwrap();
+    cluster.members[0].as_ref().unwrap().barrier().await.unwrap();
+    cluster.stop(1).await;
+    cluster.stop(2).await;
+    for store in stores {
+        assert_eq!(ids(&store.local().table(), "name", "one").await, "a");
+        assert_eq!(store.local().view().await.unwrap().list::<Task>().await.unwrap().len(), 1);
+        assert!(store.within(Duration::from_millis(200)).table::<Task>().list().await.is_err());
+    }
 }

@@ -95,3 +95,35 @@ async fn thousands_of_watches_of_one_client_all_get_their_events() {
     }
     assert!(matches!(store.watch([0; 5_000], Revision(1)).next().await, Err(Error::TooLarge { .. })));
 }
+
+#[tokio::test]
+async fn a_deletion_that_is_larger_than_the_history_ends_only_its_own_watches() {
+    let store = single().await;
+    store.set_history(100, 100_000).await.unwrap();
+    let key = |folder: &str, at: u32| Op::put(format!("{folder}/{at}"), "");
+    for folder in ["a", "z"] {
+        store.txn((0..1_000).map(|at| key(folder, at)).fold(Txn::new(), Txn::then)).await.unwrap();
+    }
+    let from = store.put("m", "before").await.unwrap();
+    store.txn(Txn::new().then(Op::delete(Keys::prefix("a"))).then(Op::delete(Keys::prefix("z")))).await.unwrap();
+    assert_eq!(store.put("m", "after").await, store.usage().await.map(|usage| usage.oldest));
+    let mut watch = store.watch(Keys::prefix("m"), from);
+    assert_eq!([next(&mut watch).await, next(&mut watch).await], ["4: m=before", "6: m=after"]);
+    for keys in ["z/777".into(), Keys::prefix("a/9"), Keys::all()] {
+        assert!(matches!(store.watch(keys, from).next().await, Err(Error::Compacted { .. })));
+    }
+}
+
+#[tokio::test]
+async fn idle_watches_are_not_sent_again_for_each_write() {
+    let cluster = Cluster::of(1).await;
+    let (store, received) = (cluster.outside().await, || cluster.members[0].as_ref().unwrap().stats().bytes_received);
+    let mut watches = Vec::from_iter((0..1_000).map(|number| store.watch(Keys::prefix(format!("{number}/")), Revision(2))));
+    let mut counts = Vec::new();
+    for (number, watch) in watches.iter_mut().enumerate().take(20) {
+        let revision = store.put(format!("{number}/key"), "").await.unwrap();
+        assert_eq!(next(watch).await, format!("{revision}: {number}/key="));
+        counts.push(received());
+    }
+    assert!(counts[19] < 4 * counts[0], "{counts:?}");
+}
