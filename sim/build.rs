@@ -9,11 +9,17 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 /// The sources that decide what a run does.
-const SOURCES: [&str; 6] = ["raft/src", "checkers/src", "sim/entropy/src", "sim/language/src", "sim/core/src", "sim/src"];
+const SOURCES: [&str; 7] =
+    ["raft/src", "checkers/src", "sim/entropy/src", "sim/language/src", "sim/core/src", "sim/linux/src", "sim/src"];
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=scenarios");
     println!("cargo::rerun-if-changed=build.rs");
+    println!("cargo::rustc-check-cfg=cfg(programs)");
+    // `squall-linux` is empty for all other targets.
+    if env::var("TARGET").is_ok_and(|target| target == "x86_64-unknown-linux-gnu") {
+        println!("cargo::rustc-cfg=programs");
+    }
     let root = PathBuf::from(env::var("CARGO_MANIFEST_DIR")?).join("scenarios");
     let mut files = Vec::new();
     walk(&root, "ron", &mut files)?;

@@ -4,6 +4,7 @@
 //! | --- | --- | --- |
 //! | your state machine, on Squall's engine | `Storm` | `harness` |
 //! | a protocol of your own | the module `protocol` | `harness` |
+//! | executables, unchanged | `Programs` | `harness` |
 //! | single seeds, from your own code | [`judge`], as below | |
 //!
 //! ```
@@ -37,6 +38,9 @@ pub mod seeds;
 #[cfg(feature = "cli")]
 mod shrink;
 
+#[cfg(feature = "cli")]
+mod programs;
+
 #[doc(hidden)]
 pub mod page;
 
@@ -52,7 +56,7 @@ pub mod protocol;
 
 #[cfg(feature = "harness")]
 #[doc(inline)]
-pub use harness::{Draw, Storm, Testable, subject_main};
+pub use harness::{Context, Draw, Held, Owed, Programs, Sim, Storm, Testable, subject_main};
 #[doc(inline)]
 pub use squall_core::disk::Volume;
 #[doc(inline)]

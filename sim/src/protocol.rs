@@ -1,8 +1,8 @@
 //! Puts a protocol of your own under the storm.
 //!
-//! A [`Protocol`] is one node of a replicated key-value store. It takes requests, messages and timeouts, and acts through an [`Io`].
-//! The storm draws faults and operations from a scenario file. It demands that the answers are linearizable, and that a healed
-//! cluster answers again.
+//! A [`Protocol`] is one node. It takes requests, messages and timeouts, and acts through an [`Io`]. The storm draws faults and
+//! operations from a scenario file. [`main`] tests a linearizable key-value store. [`Storm`] also takes a protocol that [`Serves`] its
+//! own requests, another model or none, and rules that must hold eventually. The guide is `docs/protocols.md`.
 //!
 //! ```no_run
 //! use squall_sim::protocol::{Io, Protocol, Request, Store};
@@ -35,14 +35,24 @@
 //! }
 //! ```
 
+use std::fmt::Debug;
+use std::marker::PhantomData;
 use std::panic::Location;
 use std::process::ExitCode;
 
-use squall_core::systems::protocol::guarded;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+#[doc(inline)]
+pub use squall_checkers::history::Outcome;
+use squall_core::systems::application::Value;
 #[doc(inline)]
 pub use squall_core::systems::protocol::{
-    Answer, Capability, Id, Ids, Io, Operation, Order, Protocol, Replica, Reports, Request, RoleKind, Store, system, tasks,
+    Answer, Call, Capability, Id, Ids, Io, Operation, Order, Protocol, Replica, Reports, Request, RoleKind, Serves, Store,
+    system, tasks,
 };
+use squall_core::systems::protocol::{Requests, Rules, Workload, guarded};
+
+use crate::Draw;
 
 /// Runs the tests of a protocol, or the command behind the argument `squall`. It must be the `main` of a target with
 /// `harness = false`.
@@ -52,6 +62,135 @@ pub use squall_core::systems::protocol::{
 #[must_use]
 #[track_caller]
 pub fn main<P: Protocol>(name: &str, bundled: &[&str]) -> ExitCode {
-    let bundled = bundled.iter().map(|name| (*name).to_owned()).collect();
-    crate::harness::main(name, guarded(system::<P>(name)), Some(bundled), Location::caller())
+    Storm::<P>::new(name).bundled(bundled.iter().copied()).main()
+}
+
+/// The test target of the protocol `P`, whose clients send requests `Q` and get answers `A`.
+#[must_use = "`main` runs it"]
+pub struct Storm<P, Q = Operation, A = Answer> {
+    name: String,
+    bundled: Vec<String>,
+    workload: Workload<Q>,
+    rules: Rules,
+    /// The first call that does not fit the workload.
+    misplaced: Option<&'static str>,
+    types: PhantomData<fn() -> (P, A)>,
+}
+
+impl<P: Protocol> Storm<P> {
+    /// A storm of key-value operations, whose answers must be linearizable. Records know the protocol by its `name`.
+    pub fn new(name: &str) -> Self {
+        Self::with(name, Workload::KeyValue)
+    }
+
+    /// A storm of the protocol's own requests. It has no [model](Self::model) yet.
+    pub fn serving(name: &str) -> Storm<P, P::Request, P::Answer>
+    where
+        P: Serves,
+    {
+        Storm::with(name, Workload::Own(Requests::of::<P>())).without_model()
+    }
+
+    /// A storm whose clients send nothing, for a protocol such as an election or a failure detector.
+    pub fn without_requests(name: &str) -> Self {
+        Self::with(name, Workload::Nothing).without_model()
+    }
+}
+
+impl<P: Protocol, Q: Clone + Debug + Serialize + DeserializeOwned + 'static, A: Clone + 'static> Storm<P, Q, A> {
+    fn with(name: &str, workload: Workload<Q>) -> Self {
+        let (bundled, rules, misplaced, types) = Default::default();
+        Self { name: name.to_owned(), bundled, workload, rules, misplaced, types }
+    }
+
+    /// Adds bundled scenarios by their names in `squall scenario list`, or files and folders by their paths in the package.
+    pub fn bundled(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.bundled.extend(names.into_iter().map(Into::into));
+        self
+    }
+
+    /// Adds an operation, or replaces the one with this name. `draw` must take all its randomness from its argument.
+    pub fn operation(self, name: &str, draw: impl Fn(&mut Draw) -> Q + Send + Sync + 'static) -> Self {
+        self.drawing("operation", |own| drop(own.commands.given.insert(name.to_owned(), Some(Box::new(draw)))))
+    }
+
+    /// Leaves an operation out.
+    pub fn without(self, name: &str) -> Self {
+        self.drawing("without", |own| drop(own.commands.given.insert(name.to_owned(), None)))
+    }
+
+    /// Shows a value of a type that serde cannot describe, as [`crate::Storm::example`] does.
+    pub fn example(self, value: impl Serialize) -> Self {
+        self.drawing("example", |own| own.commands.values.examples.push(Value::of(&value)))
+    }
+
+    /// Draws only the small values of [`Draw::any`].
+    pub fn small_values(self) -> Self {
+        self.drawing("small_values", |own| own.commands.values.are_small = true)
+    }
+
+    fn drawing(mut self, call: &'static str, change: impl FnOnce(&mut Requests<Q>)) -> Self {
+        match &mut self.workload {
+            Workload::Own(requests) => change(requests),
+            Workload::KeyValue | Workload::Nothing => self.misplaced = self.misplaced.or(Some(call)),
+        }
+        self
+    }
+
+    /// Demands that the answers are linearizable: `step` must give them, in some order that respects real time. States of the model
+    /// count as equal if their `Debug` texts are.
+    pub fn model<T: Clone + Debug + Send + Sync + 'static>(self, initial: T, step: fn(&mut T, Q) -> A) -> Self
+    where
+        A: PartialEq,
+    {
+        self.model_by_key(|_| (), initial, step)
+    }
+
+    /// As [`Self::model`], with one copy of `initial` for each key. That search is much shorter.
+    pub fn model_by_key<K: Debug + 'static, T: Clone + Debug + Send + Sync + 'static>(
+        mut self,
+        key: fn(&Q) -> K,
+        initial: T,
+        step: fn(&mut T, Q) -> A,
+    ) -> Self
+    where
+        A: PartialEq,
+    {
+        self.rules.model(key, initial, step);
+        self
+    }
+
+    /// Drops the demand that the answers are linearizable.
+    pub fn without_model(mut self) -> Self {
+        self.rules.without_model();
+        self
+    }
+
+    /// Adds a rule over all calls of a run, in the order of their ends. An `Err` says what is wrong.
+    pub fn check(mut self, name: &str, holds: impl Fn(&[Call<Q, A>]) -> Result<(), String> + Send + Sync + 'static) -> Self {
+        self.rules.check(name, holds);
+        self
+    }
+
+    /// Adds a rule that must come to hold after the faults have ended and the clients have stopped. It gets the healthy and linked
+    /// nodes, each behind its id, and all calls. An `Err` says what is still wrong.
+    pub fn eventually(
+        mut self,
+        name: &str,
+        holds: impl Fn(&[(u64, &P)], &[Call<Q, A>]) -> Result<(), String> + Send + Sync + 'static,
+    ) -> Self {
+        self.rules.eventually(name, holds);
+        self
+    }
+
+    /// Runs the tests, or the command behind the argument `squall`. It must be the `main` of a target with `harness = false`.
+    #[must_use]
+    #[track_caller]
+    pub fn main(self) -> ExitCode {
+        let system = match self.misplaced {
+            Some(call) => Err(format!("found a call of `{call}`, expected it only after `Storm::serving`")),
+            None => guarded(system::<P>(&self.name), self.workload, self.rules),
+        };
+        crate::harness::main(&self.name, system, Some(self.bundled), Location::caller())
+    }
 }

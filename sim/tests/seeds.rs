@@ -1,15 +1,21 @@
 //! Every record below `seeds/` as a test of its own: it must meet the demands of its status.
 //!
 //! With the feature `mutants`, the records of mutants run with their mutant and must fail as recorded. Without the feature,
-//! they run without it and must pass.
+//! they run without it and must pass. A record whose trace has changed is also tried with other seeds.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use libtest_mimic::{Arguments, Failed, Trial};
 use squall_sim::campaign::panics;
 use squall_sim::seeds::record::Record;
 use squall_sim::seeds::replay;
+
+/// The events for the other seeds of one record, unless `SQUALL_RETRY` gives so many millions.
+const EVENTS: u64 = 50_000;
+
+static TRIES: AtomicU64 = AtomicU64::new(0);
 
 fn main() -> ExitCode {
     panics::keep_quiet();
@@ -26,11 +32,20 @@ fn main() -> ExitCode {
         let name = path.strip_prefix(&root).unwrap_or(&path).display().to_string();
         Trial::test(name, move || check(&path))
     });
-    libtest_mimic::run(&arguments, trials.collect()).exit_code()
+    let conclusion = libtest_mimic::run(&arguments, trials.collect());
+    if let tries @ 1.. = TRIES.load(Ordering::Relaxed) {
+        eprintln!("the plans of records whose traces have changed were tried with {tries} other seeds");
+    }
+    conclusion.exit_code()
 }
 
 fn check(path: &Path) -> Result<(), Failed> {
     let record = Record::read(path)?;
-    replay::check(&record).map_err(|why| format!("{}: {why}", path.display()))?;
+    let millions = |text: String| text.parse::<u32>().map_err(|_| format!("SQUALL_RETRY: found {text:?}, expected a number"));
+    let millions = std::env::var("SQUALL_RETRY").ok().map(millions).transpose()?;
+    let events = millions.map_or(EVENTS, |millions| u64::from(millions) * 1_000_000);
+    let out = Path::new(env!("CARGO_TARGET_TMPDIR")).join("seeds");
+    let tries = replay::guard(&record, events, &out).map_err(|why| format!("{}: {why}", path.display()))?;
+    TRIES.fetch_add(tries, Ordering::Relaxed);
     Ok(())
 }

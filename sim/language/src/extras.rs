@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use crate::plan::Plan;
-use crate::scenario::Mark;
+use crate::scenario::{Join, Mark, Nanos, What};
 
 /// The further settings of a scenario. Its system takes them out of the text, and they travel beside the scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,12 +21,79 @@ pub struct ScenarioExtras {
 pub struct PlanExtras {
     /// Set if copies of the nodes' cores are drilled. `never: ["drilled"]` turns it off.
     pub drills: bool,
+    /// The settings of the fault `Deploy`. With it the plan runs handles, and otherwise bare nodes.
+    pub deployment: Option<Deployment>,
+}
+
+/// The drawn fields of [`What::Deploy`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "the fault describes its fields")]
+pub struct Deployment {
+    pub spare: u64,
+    pub learners: u64,
+    pub join: Join,
+    pub stagger: Nanos,
+    pub wrong_until: Nanos,
+    pub late_names: Nanos,
+    pub join_within: Nanos,
+    pub snapshot_interval: Nanos,
+    pub all_interfaces: bool,
+    pub fixed_id: bool,
+    pub found_once: bool,
+    pub keep_running: bool,
+    pub log_store: bool,
+    pub snapshot_store: bool,
+    /// True if the plan has an `Upgrade`, so that members begin with the old version.
+    pub begins_old: bool,
 }
 
 impl PlanExtras {
     /// Reads the settings from their spellings. No other code knows those.
     #[must_use]
     pub fn of(plan: &Plan) -> Self {
-        Self { drills: !plan.never.contains(&Mark::Drilled) }
+        Self {
+            drills: !plan.never.contains(&Mark::Drilled),
+            deployment: plan.faults.iter().find_map(|fault| deployment(plan, &fault.what)),
+        }
     }
+}
+
+fn deployment(plan: &Plan, what: &What) -> Option<Deployment> {
+    let What::Deploy {
+        spare,
+        learners,
+        join,
+        stagger,
+        wrong_until,
+        late_names,
+        join_within,
+        snapshot_interval,
+        all_interfaces,
+        fixed_id,
+        found_once,
+        keep_running,
+        log_store,
+        snapshot_store,
+    } = what
+    else {
+        return None;
+    };
+    Some(Deployment {
+        spare: spare.low,
+        learners: learners.low,
+        join: join.first().copied().unwrap_or_default(),
+        stagger: stagger.low,
+        wrong_until: wrong_until.low,
+        late_names: late_names.low,
+        join_within: join_within.low,
+        snapshot_interval: snapshot_interval.low,
+        all_interfaces: all_interfaces.low,
+        fixed_id: fixed_id.low,
+        found_once: found_once.low,
+        keep_running: keep_running.low,
+        log_store: log_store.low,
+        snapshot_store: snapshot_store.low,
+        begins_old: plan.faults.iter().any(|fault| matches!(fault.what, What::Upgrade(_))),
+    })
 }

@@ -12,6 +12,9 @@ pub mod plan;
 #[cfg_attr(doc, doc(hidden))]
 pub mod extras;
 
+#[doc(hidden)]
+pub mod erased;
+
 mod deprecated;
 
 use squall_entropy as entropy;

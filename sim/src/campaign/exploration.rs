@@ -11,8 +11,9 @@ use serde::{Deserialize, Serialize};
 use super::findings::Findings;
 use super::shard::Shard;
 use super::sweep::Job;
+use super::turns::{HANDLES_ONE_IN, has_handles, is_general};
 use crate::entropy::v1::mix;
-use crate::scenario::{GENERAL, Mark};
+use crate::scenario::Mark;
 
 /// The number of runs of a generation. Workers wait for each other at its end, so it should last some seconds.
 const RUNS: u64 = 512;
@@ -188,11 +189,26 @@ impl Exploration {
     }
 
     /// The number of runs of each scenario in the present generation: one for each, and the others by weight. Runs in search
-    /// of a mark come on top. The general scenario gets as many runs as all others together.
+    /// of a mark come on top. A general scenario gets as many runs as all others of its system together. Further runs give
+    /// handles their share.
     fn shares(&self) -> Vec<u64> {
         let mut shares = self.weighted_shares();
-        if let Some(general) = self.scenarios.iter().position(|scenario| scenario.name == GENERAL) {
-            shares[general] = shares[general].max(shares.iter().sum::<u64>() - shares[general]);
+        let mut double = |handles: bool| {
+            let system = || (0..shares.len()).filter(|at| has_handles(&self.scenarios[*at].name) == handles);
+            let general = system().find(|at| is_general(&self.scenarios[*at].name))?;
+            let others = system().map(|at| shares[at]).sum::<u64>() - shares[general];
+            shares[general] = shares[general].max(others);
+            Some((general, others + shares[general]))
+        };
+        if let (Some((bare, bare_runs)), Some((handles, handle_runs))) = (double(false), double(true)) {
+            // The missing runs go round, and a scenario with `swarm: true` gets several in each round.
+            let turns = |(at, scenario): (usize, &Explored)| {
+                let count = if at == handles { 8 } else { 1 + 2 * usize::from(scenario.swarm) };
+                std::iter::repeat_n(at, count * usize::from(has_handles(&scenario.name)))
+            };
+            let round = self.scenarios.iter().enumerate().flat_map(turns).cycle();
+            round.zip(handle_runs..bare_runs / (HANDLES_ONE_IN - 1)).for_each(|(at, _)| shares[at] += 1);
+            shares[bare] += (handle_runs * (HANDLES_ONE_IN - 1)).saturating_sub(bare_runs);
         }
         shares
     }
@@ -234,6 +250,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
+    use crate::scenario::GENERAL;
 
     /// Three scenarios. The last one has `swarm: true`.
     fn exploration(base_seed: u64, shard: &str) -> Exploration {
@@ -331,6 +348,19 @@ mod tests {
         let jobs = Exploration::new(7, Shard::default(), (0..150).map(named).collect()).jobs();
         for part in [&jobs[..], &jobs[..100]] {
             assert!((2 * part.iter().filter(|job| job.scenario == 9).count()).abs_diff(part.len()) <= 8);
+        }
+    }
+
+    #[test]
+    fn handles_have_their_share_of_each_part_of_a_generation() {
+        let names = ["general".to_owned(), "handles/general".to_owned()].into_iter();
+        let names = names.chain((2..150).map(|n| if n < 12 { format!("handles/{n}") } else { n.to_string() }));
+        let jobs =
+            Exploration::new(7, Shard::default(), names.map(|name| Explored::new(name, String::new(), false)).collect()).jobs();
+        assert!((2..12).all(|at| jobs.iter().filter(|job| job.scenario == at).count() > 8));
+        for part in [&jobs[..], &jobs[..200]] {
+            let handles = part.iter().filter(|job| (1..12).contains(&job.scenario)).count() as u64;
+            assert!(handles.abs_diff(part.len() as u64 / HANDLES_ONE_IN) <= 8, "{handles} of {}", part.len());
         }
     }
 

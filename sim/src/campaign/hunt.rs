@@ -10,7 +10,7 @@ use squall_raft::mutants::Mutant;
 
 use super::single::How;
 use super::sweep::cpu_ns;
-use super::turns::Turns;
+use super::turns::{Turns, has_handles};
 use crate::arena::ArenaKind;
 use crate::run::settings::SettingsError;
 use crate::scenario::{Source, bundled};
@@ -83,7 +83,8 @@ pub fn hunt(quarry: Quarry, budget: &Budget<'_>) -> Result<Hunted, SettingsError
         is_about || is_released && !source.scenario().is_ok_and(|scenario| scenario.swarm)
     };
     let scripts: Vec<Source> = bundled().into_iter().filter(is_script).collect();
-    let turns = Turns::of(quarry.base_seed, |name| scripts.iter().all(|script| script.name != name));
+    let runs_it = |name: &str| quarry.bug.is_none_or(|bug| bug.is_in_handle() == has_handles(name));
+    let turns = Turns::of(quarry.base_seed, |name| runs_it(name) && scripts.iter().all(|script| script.name != name));
     let how = How { arena: quarry.arena, bug: quarry.bug, ..How::default() };
     let (began, mut cpu_ns_apart) = (cpu_ns(), 0);
     let mut hunted = Hunted { found: None, executions: 0, virtual_ns: 0, cpu_ns: 0 };

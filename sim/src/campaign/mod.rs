@@ -28,6 +28,8 @@ pub(crate) mod vacuity;
 pub(crate) use squall_core::runner::system;
 #[doc(hidden)]
 pub use squall_core::runner::{crashpoints, determinism, meter, panics, single};
+#[doc(hidden)]
+pub use squall_core::systems::key_value;
 
 /// The verdict on a run or a scenario.
 pub mod verdict {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::single::Judged;
 use crate::plan::Engine;
-use crate::scenario::{Target, What};
+use crate::scenario::What;
 
 /// The setting that a plan has for each node.
 const PRIORITY: &str = "priority";
@@ -49,7 +49,7 @@ impl Pairs {
     /// The features of the tables that no run had.
     #[must_use]
     pub fn unused(&self) -> Vec<String> {
-        let kinds = What::KINDS.into_iter().filter(|kind| *kind != What::Anything(Target::Any).kind());
+        let kinds = What::bare_kinds();
         let all = Engine::names().into_iter().chain([PRIORITY]).map(setting).chain(kinds.map(fault));
         all.filter(|feature| !self.met.contains_key(feature)).collect()
     }

@@ -10,7 +10,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 #[doc(hidden)]
 pub use squall_core::runner::cpu::{cpu_ns, process_cpu_ns};
-use squall_core::systems::key_value;
+use squall_core::systems::{handle, key_value};
+
+use squall_core::runner::single::Answers;
 
 use super::panics;
 use super::single::{How, Judged, Ran};
@@ -204,6 +206,7 @@ impl Sweep<'_> {
     ) -> Result<(), (String, SettingsError)> {
         let (next, before) = (AtomicUsize::new(0), lock(&sums.0).ask(self.jobs.len()));
         lock(&sums.0).cannot = tested.system.support().cannot;
+        lock(&sums.0).has_handles = tested.system.has_handles();
         lock(&sums.0).listed_marks = tested.extras.iter().map(|extras| extras.marks.clone()).collect();
         let refused = Mutex::new(None);
         let work = || {
@@ -241,8 +244,13 @@ impl Sweep<'_> {
         self.search(sums, Tested::plain(subject), listener)
     }
 
+    /// Runs all jobs with the bundled state machine, on handles where a scenario says so. Then it searches for missing marks.
+    #[doc(hidden)]
+    pub fn run_bundled(&self, sums: &Sums) -> Result<(), (String, SettingsError)> {
+        self.run_and_search(sums, Tested::plain(key_value()), &())
+    }
+
     /// Runs all jobs, and then searches for missing marks.
-    #[cfg(feature = "cli")]
     pub(crate) fn run_and_search(
         &self,
         sums: &Sums,
@@ -317,8 +325,10 @@ struct Parts {
     listed_marks: Vec<Vec<String>>,
     /// The marks of a user's system that were reached, each behind its scenario.
     own_marks: BTreeSet<(usize, String)>,
+    answers: Answers,
     /// The capabilities that the system lacks.
     cannot: Vec<Capability>,
+    has_handles: bool,
     keeps_failures: bool,
     /// Set if the sweep searches for missing marks. They are then no verdict until that search is complete.
     searches: bool,
@@ -362,6 +372,12 @@ impl Sums {
         (0..parts.tallies.len()).map(|at| parts.missed_own_marks(at)).collect()
     }
 
+    /// The kinds of answers that a user's operations have got.
+    #[cfg(feature = "cli")]
+    pub(crate) fn answers(&self) -> Answers {
+        lock(&self.0).answers.clone()
+    }
+
     /// Takes the sums so far. Runs of this sweep that end later are not counted.
     #[must_use]
     pub fn take(&self, sweep: &Sweep<'_>) -> Report {
@@ -387,7 +403,12 @@ impl Parts {
     /// The sums of a scenario with their verdict. `None` if the sums were taken already.
     fn closed(&self, at: usize, sweep: &Sweep<'_>) -> Option<Tally> {
         let (named, mut tally) = (sweep.scenarios.get(at)?, self.tallies.get(at)?.clone());
-        tally.close(&named.scenario, &[sweep.how.arena.cannot(), &self.cannot].concat());
+        if self.has_handles && named.scenario.has_handles() {
+            tally.close(&named.scenario, &[]);
+            tally.excused.extend(named.scenario.sometimes.iter().filter(|mark| handle::UNSEEN_MARKS.contains(mark)));
+        } else {
+            tally.close(&named.scenario, &[sweep.how.arena.cannot(), &self.cannot, &[Capability::Deployment]].concat());
+        }
         let runs_min = if self.searches { SEARCHED_RUNS_MAX } else { RUNS_FOR_MARKS };
         if tally.is_rarely_available() || tally.runs >= runs_min && self.misses_mark(at, named, &tally) {
             tally.verdict = tally.verdict.map(|verdict| verdict.min(Verdict::Vacuous));
@@ -415,11 +436,15 @@ impl Parts {
         listed.filter(|mark| has_enough_runs && !self.own_marks.contains(&(at, mark.clone()))).collect()
     }
 
-    fn add(&mut self, i: usize, job: &Job, Ran { judged, tried, own_marks, .. }: Ran, cpu_ns: u64) {
+    fn add(&mut self, i: usize, job: &Job, Ran { judged, tried, own_marks, answers, .. }: Ran, cpu_ns: u64) {
         // The sums were taken already.
         let Some(tally) = self.tallies.get_mut(job.scenario) else { return };
         self.ended += 1;
         self.own_marks.extend(own_marks.into_iter().map(|mark| (job.scenario, mark)));
+        for (operation, kinds) in answers {
+            let sums = self.answers.entry(operation).or_default();
+            kinds.into_iter().for_each(|(kind, count)| *sums.entry(kind).or_default() += count);
+        }
         tally.add(&judged, cpu_ns);
         tally.add_faults(&self.stems[job.scenario], &judged, &tried);
         if let Some(failure) = judged.failure.clone().filter(|_| self.keeps_failures) {

@@ -174,7 +174,8 @@ impl Tally {
         let possible = scenario.asks_where(cannot);
         // Faults that never begin need other capabilities, too. These are out of reach if no other fault asks for them.
         let cannot: Vec<Capability> = cannot.iter().chain(asked.difference(&possible)).copied().collect();
-        let out_of_reach = |mark: &Mark| is_out_of_reach(*mark, &asked, &cannot);
+        let lacks_handles = asked.contains(&Capability::Deployment) && cannot.contains(&Capability::Deployment);
+        let out_of_reach = |mark: &Mark| lacks_handles || is_out_of_reach(*mark, &asked, &cannot);
         self.excused = scenario.sometimes.iter().copied().filter(out_of_reach).collect();
     }
 

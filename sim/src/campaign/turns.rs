@@ -1,13 +1,28 @@
 //! The order in which many runs of the general scenarios follow each other.
 //!
 //! Every other run has the general scenario. Of the rest, every other one has a scenario with `swarm: true`, because its runs differ
-//! most. The others take turns in between.
+//! most. The others take turns in between. Scenarios of handles have an order of the same kind, and a fixed share of all runs.
 //! Not here: judging the runs ([`super::single`]).
 
 use super::sweep::Named;
 use crate::entropy::v1::mix;
 use crate::plan::Plan;
 use crate::scenario::{Expect, GENERAL, bundled};
+
+/// One of so many runs has handles. By their measured cost, they then take a third of the time.
+pub(super) const HANDLES_ONE_IN: u64 = 4;
+
+/// The folder of the bundled scenarios with handles.
+const HANDLES: &str = "handles/";
+
+pub(super) fn has_handles(scenario: &str) -> bool {
+    scenario.starts_with(HANDLES)
+}
+
+/// Returns whether a name is that of the general scenario of bare nodes, or of handles.
+pub(super) fn is_general(scenario: &str) -> bool {
+    scenario.trim_start_matches(HANDLES) == GENERAL
+}
 
 /// An endless sequence of plans, decided by its base seed.
 ///
@@ -22,6 +37,13 @@ use crate::scenario::{Expect, GENERAL, bundled};
 #[derive(Clone, Debug)]
 pub struct Turns {
     base_seed: u64,
+    bare: Option<Order>,
+    handles: Option<Order>,
+}
+
+/// The scenarios of one system.
+#[derive(Clone, Debug)]
+struct Order {
     general: Option<Named>,
     swarms: Vec<Named>,
     others: Vec<Named>,
@@ -37,14 +59,13 @@ impl Turns {
     /// As [`Self::bundled`], with a choice among the scenarios by their names.
     #[must_use]
     pub fn of(base_seed: u64, takes: impl Fn(&str) -> bool) -> Self {
-        let (mut swarms, others): (Vec<Named>, Vec<Named>) = bundled()
+        let (handles, bare) = bundled()
             .into_iter()
             .filter(|source| takes(&source.name))
-            .filter_map(|source| Some(Named { scenario: source.scenario().ok()?, name: source.name }))
+            .map(|source| Named { scenario: source.scenario().expect("bundled scenarios are valid"), name: source.name })
             .filter(|named| matches!(named.scenario.expect, Expect::Pass | Expect::Progresses | Expect::ServesWithin(_)))
-            .partition(|named| named.scenario.swarm);
-        let general = swarms.iter().position(|named| named.name == GENERAL).map(|at| swarms.remove(at));
-        Self { base_seed, general, swarms, others }
+            .partition(|named| has_handles(&named.name));
+        Self { base_seed, bare: Order::of(bare), handles: Order::of(handles) }
     }
 
     /// The plan of a run, counted from 0.
@@ -72,6 +93,23 @@ impl Turns {
     /// If no scenario was chosen.
     #[must_use]
     pub fn named(&self, run: u64) -> &Named {
+        match (&self.bare, &self.handles) {
+            (Some(_), Some(handles)) if (run + 1).is_multiple_of(HANDLES_ONE_IN) => handles.named(run / HANDLES_ONE_IN),
+            (Some(bare), Some(_)) => bare.named(run - run / HANDLES_ONE_IN),
+            (bare, handles) => bare.as_ref().or(handles.as_ref()).expect("a scenario was chosen").named(run),
+        }
+    }
+}
+
+impl Order {
+    fn of(scenarios: Vec<Named>) -> Option<Self> {
+        scenarios.first()?;
+        let (mut swarms, others): (Vec<Named>, _) = scenarios.into_iter().partition(|named| named.scenario.swarm);
+        let general = swarms.iter().position(|named| is_general(&named.name)).map(|at| swarms.remove(at));
+        Some(Self { general, swarms, others })
+    }
+
+    fn named(&self, run: u64) -> &Named {
         let run = match &self.general {
             Some(general) if run.is_multiple_of(2) || self.swarms.is_empty() && self.others.is_empty() => return general,
             Some(_) => run / 2,

@@ -22,7 +22,8 @@ Exit codes:
   10   a safety property is violated    15   a scenario missed a mark, so it proves little
   11   an outage, or no recovery        16   a run is stuck
   12   the system under test panicked   17   a log is damaged
-  70   squall itself failed             130  interrupted";
+  70   squall itself failed             18   a program is not supported
+  130  interrupted";
 
 /// Runs consensus clusters under simulated faults. One seed decides everything.
 #[derive(Debug, Parser)]
@@ -35,8 +36,10 @@ pub(super) struct Cli {
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Run scenarios over seeds and judge every run.
+    #[command(args = programs_help())]
     Run(Run),
     /// Explore scenarios until a budget is spent. Scenarios that still show something new run more often.
+    #[command(args = programs_help())]
     Hunt(super::hunt::Hunt),
     /// Run a recorded failure or one seed of a scenario again, and compare two such runs.
     Replay(Replay),
@@ -45,6 +48,7 @@ pub(super) enum Command {
     /// Draw a recorded failure as a page for a browser.
     Report(super::report::Report),
     /// Crash a node at each disk operation of a run, and again at each operation of the recovery.
+    #[command(args = programs_help())]
     Crashpoints(Crashpoints),
     /// Judge recorded histories of clients. Exit 0 if each is linearizable, 10 if one is not, 14 if a limit was reached.
     Check(Check),
@@ -166,6 +170,9 @@ pub(super) struct Replay {
     /// Print what each node believes at this virtual time, such as 1.5s. A printed trace has it between the events.
     #[arg(long, value_name = "T", value_parser = time, conflicts_with = "against")]
     pub state_at: Option<u64>,
+    /// Stop all programs before this event of the trace, so that a debugger can attach.
+    #[arg(long, value_name = "EVENT", conflicts_with_all = ["against", "json"])]
+    pub debug_at: Option<u64>,
     /// Run the same with another build of `squall`, and print only the first difference between both traces. Exit 1 if there
     /// is one.
     #[arg(long, value_name = "BINARY", conflicts_with_all = ["trace_out", "json"])]
@@ -295,6 +302,15 @@ pub(super) struct Hunt {
     pub json: bool,
 }
 
+/// The options for programs. Those of a valid command line are gone before it is read, so they serve only for help and errors.
+fn programs_help() -> Vec<clap::Arg> {
+    let refuse = |found: &str| {
+        Err::<String, _>(format!("found {found:?}, expected the command line of a program; a test target has its own"))
+    };
+    let options = <crate::programs::Options as clap::CommandFactory>::command().mut_arg("node", |node| node.value_parser(refuse));
+    options.get_arguments().cloned().collect()
+}
+
 pub(super) fn arenas() -> impl clap::builder::TypedValueParser<Value = ArenaKind> {
     let names = PossibleValuesParser::new(program().system.support().arenas.iter().map(|arena| arena.name()));
     names.try_map(|name| ArenaKind::from_name(&name).ok_or("an arena without a name"))
@@ -307,7 +323,7 @@ fn kinds() -> clap::builder::ValueParser {
 }
 
 /// The names of models. Names of transactional models are known too, so that the refusal can name another checker.
-fn models() -> impl clap::builder::TypedValueParser<Value = String> {
+pub(crate) fn models() -> impl clap::builder::TypedValueParser<Value = String> {
     let refused = format::TRANSACTIONAL.iter().map(|name| PossibleValue::new(*name).hide(true));
     let names = format::MODELS.iter().map(PossibleValue::new).chain(refused);
     PossibleValuesParser::new(names).try_map(|name| match format::TRANSACTIONAL.contains(&&*name) {

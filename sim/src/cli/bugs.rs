@@ -129,7 +129,7 @@ fn arena(bug: Option<Mutant>, arguments: &Hunt) -> Result<ArenaKind, Refused> {
     let runs_it = Quarry::new(bug, 0).arena;
     let arena = arguments.arena.unwrap_or(runs_it);
     match bug {
-        Some(bug) if bug.is_in_driver() && arena != runs_it => Err(Refused(format!(
+        Some(bug) if (bug.is_in_driver() || bug.is_in_handle()) && arena != runs_it => Err(Refused(format!(
             "found --arena {arena} for {}, which is in the driver; expected an arena that runs it: {runs_it}",
             bug.id()
         ))),

@@ -83,7 +83,7 @@ impl Campaign {
             Ended::Enough => Some(Stopped::TimeLimit),
             Ended::Done(_) => None,
         };
-        let missed = self.sums.missed_own_marks();
+        let (missed, answers) = (self.sums.missed_own_marks(), self.sums.answers());
         let mut report = self.sums.take(&self.sweep());
         if arguments.strict {
             report.tallies.iter_mut().for_each(Tally::be_strict);
@@ -98,6 +98,8 @@ impl Campaign {
         (json.wall_ns, json.base_seed, json.stopped) = (wall() - began_ns, base_seed, stopped);
         json.panics = report.panicked.iter().map(|(job, said)| self.panic(job, said)).collect();
         eprint!("{}", summary::whole(&self.scenarios.named, &report, arguments.verbose));
+        eprint!("{}", summary::answers(&answers));
+        json.answers = answers;
         eprint!("{}", summary::vacuous(&self.scenarios.named, &report, &missed));
         eprintln!("{}", summary::speed(json.virtual_ns, json.cpu_ns, json.wall_ns));
         if arguments.json {

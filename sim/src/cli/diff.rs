@@ -8,6 +8,7 @@ use super::{Refused, run, shown};
 use crate::campaign::single::How;
 use crate::plan::Plan;
 use crate::run::record::causes::BECAUSE_OF;
+use crate::run::record::logs;
 use crate::run::record::trace::Tracer;
 use crate::scenario::ScenarioError;
 use crate::scenario::error::read_file;
@@ -63,6 +64,8 @@ fn lines(what: &str) -> Result<Vec<String>, Refused> {
 /// The trace of a run.
 pub(super) fn trace(plan: Plan, how: How) -> Result<Vec<String>, Refused> {
     let tracer = Tracer::new(&plan, Some(Vec::new()), 0, u64::MAX);
-    let out = program().system.watch(&Arc::new(plan), how, tracer)?.map_or(Ok(None), Tracer::finish)?.unwrap_or_default();
-    Ok(String::from_utf8_lossy(&out).lines().map(str::to_owned).collect())
+    logs::keeping(false, || {
+        let out = program().system.watch(&Arc::new(plan), how, tracer)?.map_or(Ok(None), Tracer::finish)?.unwrap_or_default();
+        Ok(String::from_utf8_lossy(&out).lines().map(str::to_owned).collect())
+    })
 }

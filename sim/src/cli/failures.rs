@@ -207,10 +207,11 @@ impl Failures {
         let (file, error) = written.map_or((None, None), |written| written.map_or_else(|e| (None, Some(e)), |f| (Some(f), None)));
         let name = judged.plan.scenario.clone();
         let replay = file.as_ref().map_or_else(|| again.to_owned(), |file| replay_command(file));
+        let (what, _) = failure.headed();
         let line = match (&file, &error) {
-            (Some(file), _) => format!("{name} seed {seed}: {property} is violated, recorded in {}", file.display()),
-            (None, Some(error)) => format!("{name} seed {seed}: {property} is violated, NOT recorded: {error}; again: {replay}"),
-            (None, None) => format!("{name} seed {seed}: {property} is violated"),
+            (Some(file), _) => format!("{name} seed {seed}: {what} is violated, recorded in {}", file.display()),
+            (None, Some(error)) => format!("{name} seed {seed}: {what} is violated, NOT recorded: {error}; again: {replay}"),
+            (None, None) => format!("{name} seed {seed}: {what} is violated"),
         };
         let seed_file = file.map(|file| file.display().to_string());
         parts.keep_first(cause.to_string(), place, seed_file.as_ref(), judged);
@@ -277,10 +278,10 @@ pub(crate) fn describe(first: &Judged, recorded: Option<&Judged>, how: Option<Ho
     let shrunk = recorded.filter(|recorded| recorded.plan != first.plan);
     let (judged, origin) = shrunk.map_or((first, "drawn"), |shrunk| (shrunk, "shrunk to"));
     let Some(failure) = &judged.failure else { return String::new() };
-    let (name, property) = (&judged.plan.scenario, failure.property.name());
+    let (name, (property, message)) = (&judged.plan.scenario, failure.headed());
     let head = format!("{name} seed {}: {property} is violated", first.plan.seed);
     let evidence = evidence(judged, &how.map(|how| story(judged, how)).unwrap_or_default());
-    let body = brief::times(&format!("  {}\n  {origin}: {}\n", failure.message, judged.plan.summary()));
+    let body = brief::times(&format!("  {message}\n  {origin}: {}\n", judged.plan.summary()));
     format!("{head}\n{body}{evidence}  beside another build: {replay} --against BINARY\n  again: {replay}\n")
 }
 

@@ -2,13 +2,14 @@
 //!
 //! This is the edge of the project: the wall clock, the terminal and files are used here, and never inside of a run. Exit
 //! codes: 0 pass, 1 differs (`diff`) or not found (`bugs hunt`), 2 usage, bad input or lost output, 10 to 16 see
-//! [`Verdict`](crate::campaign::verdict::Verdict), 17 a damaged log (`wal`), 70 a panic of squall itself, 130 interrupted.
+//! [`Verdict`](crate::campaign::verdict::Verdict), 17 a damaged log (`wal`), 18 a program that is not supported,
+//! 70 a panic of squall itself, 130 interrupted.
 
 #[macro_use]
 mod printing;
 
 pub(crate) mod aftermath;
-mod arguments;
+pub(crate) mod arguments;
 mod brief;
 #[cfg(feature = "mutants")]
 mod bugs;
@@ -21,7 +22,7 @@ mod histories;
 mod hunt;
 mod interrupt;
 pub(crate) mod loaded;
-mod logging;
+pub(crate) mod logging;
 mod output;
 pub(crate) mod program;
 mod progress;
@@ -46,20 +47,41 @@ use self::arguments::{Cli, Command};
 const PANIC: u8 = 70;
 /// Exit code for wrong usage or bad input.
 pub(crate) const USAGE: u8 = 2;
+/// Exit code for a program that cannot be simulated.
+#[cfg(programs)]
+pub(crate) const UNSUPPORTED: u8 = 18;
 /// Exit code after an interruption by a signal.
 const INTERRUPTED: u8 = 130;
 
 /// Runs the command line.
 #[must_use]
 pub fn main() -> ExitCode {
-    main_with(own_command(), std::env::args_os().collect())
+    let mut words = std::env::args_os().collect();
+    match program::choose_programs(&mut words) {
+        Ok(None) => main_with(own_command(), words),
+        Ok(Some(options)) => main_with(format!("{} {options}", own_command()).leak(), words),
+        Err(why) => {
+            eprintln!("{}", why.trim_end());
+            ExitCode::from(USAGE)
+        }
+    }
+}
+
+/// Ends the process in the middle of a command, for a reason that standard error has already.
+#[cfg(programs)]
+pub(crate) fn leave(code: u8, why: &str) -> ! {
+    if code == UNSUPPORTED && std::env::args_os().any(|word| word == "--json") {
+        let _ = output::json(&serde_json::json!({ "verdict": "not_supported", "message": why }));
+    }
+    witness::Witness.dismiss();
+    std::process::exit(code.into())
 }
 
 /// Runs a command line, whose first word is the program. `command` starts this program again.
 pub(crate) fn main_with(command: &'static str, words: Vec<OsString>) -> ExitCode {
     crate::campaign::panics::keep_quiet();
     shell::set_command(command);
-    logging::install_subscriber();
+    logging::install_subscriber(words.get(1).is_some_and(|command| command == "replay"));
     #[cfg(feature = "mutants")]
     if std::env::var_os("SQUALL_UNORDERED").is_some() {
         crate::run::disorder::plant();

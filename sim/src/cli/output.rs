@@ -7,6 +7,7 @@ use std::io;
 
 use serde::{Deserialize, Serialize, Serializer};
 use squall_checkers::violation::Property;
+use squall_core::runner::single::Answers;
 
 use super::failures::FailureJson;
 use crate::arena::{ArenaKind, Traffic};
@@ -39,6 +40,8 @@ pub(super) struct RunJson {
     pub checkers: CheckersJson,
     pub results: Vec<ResultJson>,
     pub failures: Vec<FailureJson>,
+    #[serde(skip_serializing_if = "Answers::is_empty")]
+    pub answers: Answers,
     /// Panics of squall itself.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub panics: Vec<PanicJson>,
@@ -170,6 +173,7 @@ impl RunJson {
             checkers: report.arena.into(),
             results: results.map(|(named, tally)| ResultJson::new(named, tally, report.arena, one_seed)).collect(),
             failures,
+            answers: Answers::new(),
             panics: Vec::new(),
         }
     }

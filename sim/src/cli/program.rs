@@ -1,16 +1,21 @@
 //! The system that this process tests. `squall` tests the key-value store, and a user's test target tests the user's system.
 
 use squall_core::systems::key_value;
+use std::ffi::OsString;
 use std::path::Path;
 use std::sync::OnceLock;
 
+use clap::Parser as _;
+
 use crate::campaign::system::{AnySystem, Named};
 use crate::extras::ScenarioExtras;
+use crate::programs::{self, Options};
 use crate::scenario::error::read_file;
 use crate::scenario::{self, ScenarioError, Source};
 use crate::seeds::record::Record;
 
 /// The argument in front of a command in a user's test target. Without it, arguments choose tests.
+#[cfg(feature = "harness")]
 pub(crate) const PREFIX: &str = "squall";
 
 static PROGRAM: OnceLock<Program> = OnceLock::new();
@@ -19,6 +24,8 @@ static PROGRAM: OnceLock<Program> = OnceLock::new();
 pub(crate) struct Program {
     /// The name of a user's system; `None` in `squall` itself.
     pub name: Option<String>,
+    /// The arguments that come before a command when this program starts another copy of itself.
+    pub prefix: Vec<String>,
     pub system: &'static dyn AnySystem,
     /// Finds the scenarios that run if a command names none.
     pub scenarios: Box<dyn Fn() -> Result<Vec<Source>, ScenarioError> + Send + Sync>,
@@ -26,14 +33,8 @@ pub(crate) struct Program {
 
 impl Program {
     /// Makes it the program of this process. The first call counts.
-    #[cfg(feature = "harness")]
     pub fn install(self) {
         PROGRAM.get_or_init(|| self);
-    }
-
-    /// The argument that comes before a command when this program starts another copy of itself.
-    pub fn prefix(&self) -> Option<&'static str> {
-        self.name.as_ref().map(|_| PREFIX)
     }
 
     /// Reads a scenario.
@@ -58,7 +59,8 @@ impl Program {
 
     /// The one to blame for a fault that was left out: a system that cannot meet all faults, or else the arena.
     pub fn lacking(&self, arena: &str) -> String {
-        self.name.as_deref().filter(|_| !self.system.support().cannot.is_empty()).unwrap_or(arena).to_owned()
+        let name = if self.system.has_programs() { Some("a program") } else { self.name.as_deref() };
+        name.filter(|_| !self.system.support().cannot.is_empty()).unwrap_or(arena).to_owned()
     }
 
     /// Describes a panic outside of a run.
@@ -72,5 +74,30 @@ impl Program {
 
 /// The program of this process.
 pub(crate) fn program() -> &'static Program {
-    PROGRAM.get_or_init(|| Program { name: None, system: key_value(), scenarios: Box::new(|| Ok(scenario::bundled())) })
+    PROGRAM.get_or_init(|| Program {
+        name: None,
+        prefix: Vec::new(),
+        system: key_value(),
+        scenarios: Box::new(|| Ok(scenario::bundled())),
+    })
+}
+
+/// Takes the options for programs out of a command line, or from a record that it names, and makes them the system of this
+/// process. Returns the text that other commands must repeat.
+pub(super) fn choose_programs(line: &mut Vec<OsString>) -> Result<Option<String>, String> {
+    let recorded = Options::recorded(line);
+    let mut words = Options::take_words(line, recorded.is_some());
+    if let Some(recorded) = &recorded {
+        let kept = shlex::split(recorded).unwrap_or_default();
+        let kept = Vec::from_iter(kept.chunks(2).filter(|option| words.chunks(2).all(|given| given[0] != option[0])));
+        words.extend(kept.concat());
+        eprintln!("the record runs: {}", Options::text(&words));
+    }
+    if words.is_empty() {
+        return Ok(None);
+    }
+    let (options, text) = (Options::try_parse_from(&words).map_err(|error| error.to_string())?, Options::text(&words));
+    let (name, system) = (recorded.or_else(|| Some(text.clone())), Box::leak(programs::system(options)?));
+    Program { name, prefix: words, system, scenarios: Box::new(|| Ok(programs::scenarios())) }.install();
+    Ok(Some(text))
 }

@@ -14,12 +14,15 @@ use super::{Refused, USAGE, diff, output, run, terminal};
 use crate::campaign::single::{How, Judged};
 use crate::campaign::verdict::Verdict;
 use crate::plan::Plan;
+use crate::run::finish::HANDLES;
+use crate::run::record::logs;
 use crate::run::record::state_at::StateAt;
 use crate::run::record::trace::{Filter, Tracer};
 use crate::scenario::Mark;
 use crate::scenario::error::read_file;
 use crate::seeds::record::{Record, hex};
 use crate::seeds::replay::{self, Replayed, how_of};
+use crate::seeds::retry::{Retried, retry};
 
 #[derive(Serialize)]
 struct ReplayJson {
@@ -46,13 +49,20 @@ pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
     }
     let is_record = record.is_some();
     let (mut replayed, how) = match record {
-        Some(record) => (replay::replay_on(program().system, &record)?, how_of(&record)),
+        Some(record) => (guarded(&record)?, how_of(&record)),
         None => seed(arguments)?,
     };
     // A user's code may hang, so further runs get a time limit.
     let how = How { apart: program().name.is_some(), ..how };
     // The fingerprint does not cover a user's sources. Another hash then means that they have changed.
     replayed.same_hash = replayed.same_hash.filter(|is_same| *is_same || program().name.is_none());
+    if let Some(event) = arguments.debug_at {
+        program()
+            .system
+            .stop_before(&replayed.judged.plan, event, wait_for_debugger)
+            .map_err(|why| Refused(format!("--debug-at: {why}")))?;
+        return Ok(0);
+    }
     if let Some(binary) = &arguments.against {
         return against(binary, &arguments.what, is_record, &replayed.judged.plan, how);
     }
@@ -97,6 +107,29 @@ pub(super) fn replay(arguments: &Replay) -> Result<u8, Refused> {
         (Ok(()), _) => {}
     }
     Ok(verdict.code())
+}
+
+/// Replays a record. Programs may have no test target, so their changed trace gets its other seeds here.
+fn guarded(record: &Record) -> Result<Replayed, Refused> {
+    let replayed = replay::replay_on(program().system, record)?;
+    let events = if program().system.has_programs() && !replayed.edited { 1_000_000 } else { 0 };
+    if events > 0 && replayed.judged.failure.is_none() {
+        eprintln!("the recorded seed passes; trying other seeds");
+    }
+    let Retried { tries, failed } = retry(program().system, record, &replayed.judged, events)?;
+    if tries > 0 {
+        eprintln!("the trace has changed, so the plan was tried with {tries} other seeds");
+    }
+    Ok(match failed {
+        Some(ran) => Replayed { judged: ran.judged, ..replayed },
+        None => replayed,
+    })
+}
+
+fn wait_for_debugger(stopped: &[(String, i32)]) {
+    stopped.iter().for_each(|(name, pid)| println!("{name}: gdb -p {pid}"));
+    eprintln!("the programs are stopped, and their next system calls would fail; Enter ends them");
+    let _ = io::stdin().read_line(&mut String::new());
 }
 
 fn create(file: &Path) -> Result<File, Refused> {
@@ -151,7 +184,7 @@ fn filter(arguments: &Replay) -> Filter {
 /// Prints the first difference between the trace of this build and that of another one.
 fn against(binary: &Path, what: &str, is_record: bool, plan: &Arc<Plan>, how: How) -> Result<u8, Refused> {
     let mut command = Command::new(binary);
-    command.args(program().prefix()).args(["replay", what, "--trace"]);
+    command.args(&program().prefix).args(["replay", what, "--trace"]);
     if !is_record {
         command.args(["--seed", &plan.seed.to_string(), "--arena", how.arena.name()]);
     }
@@ -186,8 +219,7 @@ fn trace(
     let (from_ns, until_ns) = (arguments.from.unwrap_or(0), arguments.until.unwrap_or(u64::MAX));
     let tracer = Tracer::new(plan, out, from_ns, until_ns).only(filter(arguments)).with_state(state);
     // A panic in the system under test ends the trace early. A run that never ends has no trace. Both were judged already.
-    let tracer = program().system.watch(plan, how, tracer)?;
-    Ok(tracer.map_or(Ok(()), |tracer| tracer.finish().map(drop)))
+    logs::keeping(true, || Ok(program().system.watch(plan, how, tracer)?.map_or(Ok(()), |tracer| tracer.finish().map(drop))))
 }
 
 fn show(replayed: &Replayed, story: &[String]) {
@@ -206,8 +238,11 @@ fn show(replayed: &Replayed, story: &[String]) {
             None => "",
         };
         eprintln!("trace hash {}{same}; {} events, {} operations", hex(outcome.hash), outcome.events, outcome.operations);
-        if !outcome.inexpressible.is_empty() {
-            let ignored: Vec<&str> = outcome.inexpressible.keys().copied().collect();
+        let ignored: Vec<&str> = outcome.inexpressible.keys().copied().filter(|what| *what != HANDLES).collect();
+        if outcome.inexpressible.contains_key(HANDLES) {
+            eprintln!("this run has {}", super::summary::BARE_NODES);
+        }
+        if !ignored.is_empty() {
             eprintln!("{} cannot do: {}", program().lacking(&format!("the arena {}", replayed.judged.arena)), ignored.join(", "));
         }
         if outcome.marks.contains_key(&Mark::OlderReleaseLeftBehind) {
@@ -220,7 +255,8 @@ fn show(replayed: &Replayed, story: &[String]) {
     match failure {
         None => eprintln!("{}", replayed.judged.verdict().name()),
         Some(failure) => {
-            eprintln!("{} is violated: {}", failure.property, super::brief::times(&failure.message));
+            let (what, message) = failure.headed();
+            eprintln!("{what} is violated: {}", super::brief::times(message));
             eprint!("{}", super::failures::evidence(&replayed.judged, story));
         }
     }

@@ -29,7 +29,7 @@ pub(super) struct Report {
     /// End the page at this virtual time, such as 1.5s. A page has only the last 120,000 events.
     #[arg(long, value_name = "T", value_parser = time)]
     pub until: Option<u64>,
-    /// The runs for each point of the curve of chance; 0 for no curve [default: 32, and fewer for a long run].
+    /// The runs for each point of the curve of chance; 0 for no curve [default: 32, fewer for a long run, 0 for programs].
     #[arg(long, value_name = "N")]
     pub branches: Option<u16>,
     /// One line of JSON on standard output.
@@ -48,7 +48,7 @@ pub(super) fn report(arguments: &Report) -> Result<u8, Refused> {
     let chronicle = chronicle.ok_or_else(|| Refused("found a run that hangs, expected one that ends".to_owned()))?;
     let ends_early = arguments.until.is_some_and(|until_ns| until_ns < chronicle.probe.failed_at_ns);
     let affordable = u16::try_from(POINT_EVENTS / chronicle.probe.course.events.max(1)).unwrap_or(u16::MAX).min(32);
-    let branches = usize::from(arguments.branches.unwrap_or(affordable));
+    let branches = usize::from(arguments.branches.unwrap_or(if system.has_programs() { 0 } else { affordable }));
     let mut curve = BTreeMap::new();
     if how.arena == ArenaKind::World && branches > 0 && !ends_early {
         let progress = Progress::new(0, "{spinner} {pos} points of the curve of chance");

@@ -8,6 +8,7 @@ use super::loaded::Scenarios;
 use super::program::program;
 use super::{Refused, shell};
 use crate::campaign::sweep::Job;
+use crate::programs;
 use crate::scenario::load::BUNDLED;
 use crate::scenario::{self, ScenarioError, Source};
 
@@ -34,7 +35,7 @@ pub(super) fn load(arguments: &[String]) -> Result<Scenarios, Refused> {
     let mut sources = Vec::new();
     let mut errors = Vec::new();
     for argument in arguments {
-        match scenario::load(argument) {
+        match self::sources(argument) {
             Ok(found) => sources.extend(found),
             Err(error) => errors.push(error.to_string()),
         }
@@ -45,6 +46,17 @@ pub(super) fn load(arguments: &[String]) -> Result<Scenarios, Refused> {
     let mut scenarios = Scenarios::default();
     errors.extend(sources.into_iter().filter_map(|source| scenarios.add(source).err()).map(|error| error.to_string()));
     if errors.is_empty() { Ok(scenarios) } else { Err(Refused(errors.join("\n"))) }
+}
+
+/// As [`scenario::load()`], with the scenarios for programs.
+pub(crate) fn sources(argument: &str) -> Result<Vec<Source>, ScenarioError> {
+    let mut of_programs = programs::scenarios();
+    of_programs.retain(|source| [&source.name, programs::FOLDER].contains(&argument));
+    match scenario::load(argument) {
+        _ if !of_programs.is_empty() && program().system.has_programs() => Ok(of_programs),
+        Err(_) if !of_programs.is_empty() => Err(ScenarioError::of_file(argument, "a scenario for programs", "also --node")),
+        loaded => loaded,
+    }
 }
 
 /// Loads the scenario of a name, a file, or a folder with only one scenario.

@@ -55,7 +55,7 @@ fn lint(arguments: &[String]) -> Result<u8, Refused> {
     for argument in arguments {
         for source in scenario::load(argument)? {
             let mut findings = match program().system.split(&source, scenario::load::is_bundled(&source)) {
-                Ok((text, _)) => lint::lint(&source.file, &text),
+                Ok((text, extras)) => lint::lint_with(&source.file, &text, &extras),
                 Err(error) => vec![Finding { severity: Severity::Error, error }],
             };
             let is_wrong = findings.iter().any(|finding| finding.severity == Severity::Error);

@@ -5,6 +5,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use squall_core::runner::single::Answers;
+
 use super::output::{CheckersJson, traffic};
 use super::program::program;
 use super::shown;
@@ -13,7 +15,10 @@ use crate::campaign::sweep::{Named, RUNS_FOR_MARKS, Report, Tally, Untried};
 use crate::campaign::vacuity::SEARCHED_RUNS_MAX;
 use crate::campaign::verdict::Verdict;
 use crate::plan::text::line;
+use crate::run::finish::HANDLES;
 use crate::scenario::Mark;
+
+pub(super) const BARE_NODES: &str = "bare nodes instead of handles: `tend` does not run there, and the term is always 1";
 
 /// The most faults of a scenario that are listed for one reason. The others are only counted.
 const FAULTS_MAX: usize = 5;
@@ -160,17 +165,22 @@ fn arena(scenarios: &[Named], report: &Report) -> String {
         out += &format!("; {} could not run in the arena {}", not_run.join(", "), report.arena);
     }
     out.push('\n');
+    let bare: u64 = report.tallies.iter().filter_map(|tally| tally.inexpressible.get(HANDLES)).sum();
+    if bare > 0 {
+        out += &format!("{bare} of {} runs had {BARE_NODES}\n", report.tallies.iter().map(|tally| tally.runs).sum::<u64>());
+    }
     if report.arena != ArenaKind::World {
         let Traffic { connections, frames, bytes, reconnects } = traffic(report);
         out += &format!("{}: {connections} connections, {reconnects} reconnects, {frames} frames, {bytes} bytes\n", report.arena);
     }
     for (named, tally) in scenarios.iter().zip(&report.tallies) {
-        if !tally.inexpressible.is_empty() {
-            let what: Vec<_> = tally.inexpressible.iter().map(|(what, count)| format!("{what} {count}")).collect();
+        let lacking = tally.inexpressible.iter().filter(|(what, _)| **what != HANDLES);
+        let what: Vec<_> = lacking.map(|(what, count)| format!("{what} {count}")).collect();
+        if !what.is_empty() {
             out += &format!(
                 "{} asked for what {} cannot do: {}\n",
                 shown::name(&named.name),
-                program().lacking(report.arena.name()),
+                program().lacking(if named.scenario.has_handles() { "handles" } else { report.arena.name() }),
                 what.join(", ")
             );
         }
@@ -243,6 +253,20 @@ pub(crate) fn vacuous(scenarios: &[Named], report: &Report, missed: &[Vec<String
         }
     }
     out
+}
+
+/// The kinds of answers of each of a user's operations, the most frequent first.
+pub(super) fn answers(answers: &Answers) -> String {
+    let mut text = String::from(if answers.is_empty() { "" } else { "answers:\n" });
+    for (operation, kinds) in answers {
+        let mut counted = Vec::new();
+        for (kind, count) in kinds {
+            counted.insert(counted.partition_point(|(more, _)| *more >= count), (count, kind));
+        }
+        let kinds = Vec::from_iter(counted.iter().map(|(count, kind)| format!("{kind} {count}")));
+        text += &format!("  {operation}: {}\n", kinds.join(", "));
+    }
+    text
 }
 
 /// The speed of a campaign.

@@ -13,21 +13,25 @@ use std::sync::{Mutex, PoisonError};
 pub(super) const COMMAND: &str = "witness";
 
 /// The campaign's connection to the witness. Without effect if the process could not be started.
-pub(super) struct Witness(Mutex<Option<Child>>);
+pub(super) struct Witness;
+
+/// A process has one campaign.
+static CHILD: Mutex<Option<Child>> = Mutex::new(None);
 
 impl Witness {
     pub fn call() -> Self {
         let started = std::env::current_exe().and_then(|squall| {
             // A process group of its own, so that Ctrl-C does not reach the witness.
             Command::new(squall)
-                .args(super::program::program().prefix())
+                .args(&super::program::program().prefix)
                 .arg(COMMAND)
                 .stdin(Stdio::piped())
                 .stdout(Stdio::null())
                 .process_group(0)
                 .spawn()
         });
-        Self(Mutex::new(started.ok()))
+        *CHILD.lock().unwrap_or_else(PoisonError::into_inner) = started.ok();
+        Self
     }
 
     /// Reports that a run has begun. `command` is the command that repeats it.
@@ -41,8 +45,7 @@ impl Witness {
     }
 
     fn tell(&self, line: &str) {
-        if let Some(pipe) = self.0.lock().unwrap_or_else(PoisonError::into_inner).as_mut().and_then(|child| child.stdin.as_mut())
-        {
+        if let Some(pipe) = CHILD.lock().unwrap_or_else(PoisonError::into_inner).as_mut().and_then(|child| child.stdin.as_mut()) {
             let _ = pipe.write_all(line.as_bytes());
         }
     }
@@ -50,7 +53,7 @@ impl Witness {
     /// Ends the witness without a message, because the campaign reports everything itself.
     pub fn dismiss(&self) {
         self.tell(".\n");
-        if let Some(mut child) = self.0.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some(mut child) = CHILD.lock().unwrap_or_else(PoisonError::into_inner).take() {
             drop(child.stdin.take());
             let _ = child.wait();
         }

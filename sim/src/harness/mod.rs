@@ -2,6 +2,7 @@
 //!
 //! Read next: [`trials`], the tests.
 
+mod programs;
 mod trials;
 
 use std::fmt::Display;
@@ -10,10 +11,11 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use squall_core::systems::application::{self, Rules};
-pub use squall_core::systems::application::{Draw, Testable};
-use squall_raft::Machine;
+pub use self::programs::Programs;
+use squall_core::systems::application::{self, Actors, Rules, Value, Version};
+pub use squall_core::systems::application::{Context, Draw, Held, Owed, Sim, Testable};
 use squall_raft::server::handle::Replicated;
+use squall_raft::{ClusterClient, Failure, Machine, Raft};
 
 use crate::campaign::system::AnySystem;
 use crate::cli::program::{PREFIX, Program};
@@ -36,7 +38,7 @@ const DEFAULT_SCENARIOS: [&str; 3] = ["leader-crash", "lossy-network", "snapshot
 /// # impl squall_raft::Machine for Counter {
 /// #     type Command = u64;
 /// #     type Answer = u64;
-/// #     fn apply(&mut self, add: u64, _: &squall_raft::Applying) -> u64 { self.0 += add; self.0 }
+/// #     fn apply(&mut self, add: u64, _: &squall_raft::Applying) -> u64 { self.0 = self.0.wrapping_add(add); self.0 }
 /// # }
 /// fn main() -> std::process::ExitCode {
 ///     squall_sim::Storm::<Counter>::new().bundled(["leader-crash", "blackout"]).main()
@@ -47,6 +49,10 @@ pub struct Storm<M: Testable> {
     name: String,
     bundled: Option<Vec<String>>,
     rules: Rules<M>,
+    actors: Actors,
+    /// The old version, or the reason why it does not fit.
+    old: Result<Option<Version>, String>,
+    is_bare: bool,
 }
 
 impl<M: Machine> Default for Storm<M> {
@@ -56,10 +62,27 @@ impl<M: Machine> Default for Storm<M> {
 }
 
 impl<M: Machine> Storm<M> {
-    /// A storm whose operations are the variants of [`Machine::Command`]. Their fields are [drawn](Draw::any) from the seed.
+    /// A storm whose operations are the variants of [`Machine::Command`]. Their fields are drawn from the seed, or taken from
+    /// earlier answers. Some seeds draw extreme values.
     pub fn new() -> Self {
-        let rules = Rules::new(Box::new(|_| Ok(Default::default())), false);
-        Self { name: <M as Replicated>::Inner::name().to_owned(), bundled: None, rules }
+        let mut rules = Rules::<M>::new(<M as Replicated>::Inner::name(), Box::new(|_| Ok(Default::default())), false);
+        rules.state = Some(|state| Value::of(state).to_string());
+        Self::of(rules)
+    }
+
+    /// Lets half of the runs begin with an older version, which an operator then replaces member by member. Old members run the
+    /// tasks, clients and service code of `old`. A model, a check or an invariant there is an error; other settings are ignored.
+    pub fn upgrade_from<Old: Machine>(mut self, old: Storm<Old>) -> Self {
+        let (found, name) = (&old.rules.name, &self.rules.name);
+        let has_checks = old.rules.model.is_some() || !old.rules.checks.is_empty() || !old.rules.invariants.is_empty();
+        self.old = if has_checks {
+            Err("found a model, a check or an invariant in the old version, expected them only in the new one".to_owned())
+        } else if found == name {
+            Ok(Some(Version { code: Arc::new(old.rules), actors: old.actors }))
+        } else {
+            Err(format!("found an old version named {found}, expected {name}: add `#[serde(rename = {name:?})]` to its type"))
+        };
+        self
     }
 }
 
@@ -67,8 +90,12 @@ impl<M: Testable> Storm<M> {
     /// A storm for a state machine that [persists](squall_raft::StateMachine::persist) its state in files of its own. `open` is
     /// called at each start of a node, with the files that a power loss has left. An error fails the run.
     pub fn on_disk<E: Display>(name: &str, open: impl Fn(Volume) -> Result<M::Inner, E> + Send + Sync + 'static) -> Self {
-        let rules = Rules::new(Box::new(move |volume| open(volume).map_err(|why| why.to_string())), true);
-        Self { name: name.to_owned(), bundled: None, rules }
+        let rules = Rules::new(name, Box::new(move |volume| open(volume).map_err(|why| why.to_string())), true);
+        Self::of(rules)
+    }
+
+    fn of(rules: Rules<M>) -> Self {
+        Self { name: rules.name.clone(), bundled: None, rules, actors: Actors::default(), old: Ok(None), is_bare: false }
     }
 
     /// Sets the name by which records know this system. The default is the name of the type, as serde knows it.
@@ -90,13 +117,33 @@ impl<M: Testable> Storm<M> {
 
     /// Adds an operation, or replaces the one with this name. `draw` must take all its randomness from its argument.
     pub fn operation(mut self, name: &str, draw: impl Fn(&mut Draw) -> M::Command + Send + Sync + 'static) -> Self {
-        self.rules.operations.insert(name.to_owned(), Some(Box::new(draw)));
+        self.rules.commands.given.insert(name.to_owned(), Some(Box::new(draw)));
         self
     }
 
-    /// Leaves an operation out.
+    /// Leaves an operation out. The model and the checks need not know it: if they fail after `tend` has sent it, a note says so,
+    /// and the run is repeated without `tend`.
     pub fn without(mut self, name: &str) -> Self {
-        self.rules.operations.insert(name.to_owned(), None);
+        self.rules.commands.values.left_out.push(name.to_owned());
+        self.internal(name)
+    }
+
+    /// Names an operation that only `tend` or your tasks send. It is not drawn, but the model and the checks judge it.
+    pub fn internal(mut self, name: &str) -> Self {
+        self.rules.commands.given.insert(name.to_owned(), None);
+        self
+    }
+
+    /// Shows a value of a type that serde cannot describe, such as a text with a syntax, or a whole command that holds one.
+    /// Commands then get this value and similar ones.
+    pub fn example(mut self, value: impl serde::Serialize) -> Self {
+        self.rules.commands.values.examples.push(Value::of(&value));
+        self
+    }
+
+    /// Draws only the small values of [`Draw::any`], for a state machine whose callers never send others.
+    pub fn small_values(mut self) -> Self {
+        self.rules.commands.values.are_small = true;
         self
     }
 
@@ -139,12 +186,72 @@ impl<M: Testable> Storm<M> {
         self
     }
 
+    /// Adds a task that each member runs from its start, such as a worker that acts while it leads. A crash drops it. After a
+    /// failure it begins again.
+    pub fn task<F>(mut self, name: &str, task: impl Fn(Raft<M, Sim>, Context) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = Result<(), Failure>> + 'static,
+    {
+        self.actors.task(name, task);
+        self
+    }
+
+    /// Adds a rule across members. It gets all standing facts of one type, oldest first, whenever [`Context::tell`] or
+    /// [`Context::hold`] adds one.
+    pub fn rule<F: 'static>(mut self, name: &str, holds: impl Fn(&[F]) -> bool + Send + Sync + 'static) -> Self {
+        self.actors.rule(name, holds);
+        self
+    }
+
+    /// Adds an operation that is an async function at any member. It makes a few calls, and may `assert!` what it expects. A
+    /// failure only ends it, and after 15 s it is dropped.
+    pub fn client<F>(mut self, name: &str, client: impl Fn(Raft<M, Sim>, Context) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = Result<(), Failure>> + 'static,
+    {
+        self.rules.commands.values.clients.push(name.to_owned());
+        self.actors.client(name, client);
+        self
+    }
+
+    /// As [`Self::client`], in a process outside of the cluster, which never crashes.
+    pub fn remote_client<F>(
+        mut self,
+        name: &str,
+        client: impl Fn(ClusterClient<Sim>, Context) -> F + Send + Sync + 'static,
+    ) -> Self
+    where
+        F: Future<Output = Result<(), Failure>> + 'static,
+    {
+        self.rules.commands.values.clients.push(name.to_owned());
+        self.actors.remote_client(name, client);
+        self
+    }
+
+    /// Sends each drawn command through this code at a member, such as the handler of a request. It must keep the promises of
+    /// [`Raft::apply`]: a linearizable answer, at most one change of the state, and none after a failure that excludes it.
+    pub fn service<F>(mut self, serve: impl Fn(Raft<M, Sim>, M::Command, Context) -> F + Send + Sync + 'static) -> Self
+    where
+        F: Future<Output = Result<M::Answer, Failure>> + 'static,
+    {
+        self.actors.service(serve);
+        self
+    }
+
+    /// Runs the state machine on the engine's nodes without handles, unless a scenario has the fault `Deploy`. That is faster, but
+    /// `tend` does not run, and the term is always 1.
+    pub const fn bare_nodes(mut self) -> Self {
+        self.is_bare = true;
+        self
+    }
+
     /// Runs the tests, or the command behind the argument `squall`. It must be the `main` of a target with `harness = false`.
     #[must_use]
     #[track_caller]
     pub fn main(self) -> ExitCode {
-        let Self { name, bundled, rules } = self;
-        main(&name, application::system(&name, Arc::new(rules)), bundled, Location::caller())
+        let Self { name, bundled, rules, actors, old, is_bare } = self;
+        let new = Version { code: Arc::new(rules), actors };
+        main(&name, old.and_then(|old| application::system(&name, new, old, is_bare)), bundled, Location::caller())
     }
 }
 
@@ -166,7 +273,13 @@ pub(crate) fn main(
         Ok(system) => Box::leak(system),
         Err(why) => return trials::refuse(&format!("{name}: {why}")),
     };
-    Program { name: Some(name.to_owned()), system, scenarios: Box::new(move || scenarios(bundled.as_ref())) }.install();
+    Program {
+        name: Some(name.to_owned()),
+        prefix: vec![PREFIX.to_owned()],
+        system,
+        scenarios: Box::new(move || scenarios(bundled.as_ref())),
+    }
+    .install();
     let command = own_command(caller.file()).leak();
     let arguments = Vec::from_iter(std::env::args_os().skip(1));
     // The prefix alone is a filter of `cargo test`, which all test targets get.
@@ -199,7 +312,7 @@ fn scenarios(bundled: Option<&Vec<String>>) -> Result<Vec<Source>, ScenarioError
     let mut sources = if Path::new(SCENARIOS).is_dir() { scenario::load(SCENARIOS)? } else { Vec::new() };
     let default = DEFAULT_SCENARIOS.into_iter().filter(|_| bundled.is_none() && sources.is_empty());
     for name in Vec::from_iter(bundled.into_iter().flatten().map(String::as_str).chain(default)) {
-        for source in scenario::load(name)? {
+        for source in crate::cli::run::sources(name)? {
             // A user's file hides the bundled scenario of its name.
             if sources.iter().all(|known| known.name != source.name) {
                 sources.push(source);

@@ -1,14 +1,14 @@
 //! The tests of a user's target: one for each scenario, and one for each record in `seeds/`.
 //!
 //! `SQUALL_SEEDS=N` sets the number of seeds of a scenario, and `SQUALL_SEED=B` the first one, which is drawn otherwise.
-//! `SQUALL_SHRINK=N` is the option `--shrink` of a campaign.
+//! `SQUALL_SHRINK=N` is the option `--shrink` of a campaign. `SQUALL_RETRY=N` gives the other seeds of a record N million events.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
-use libtest_mimic::{Arguments, Failed, Trial};
+use libtest_mimic::{Arguments, Completion, Failed, Trial};
 use squall_ctl::shell;
 
 use crate::campaign::panics;
@@ -17,22 +17,30 @@ use crate::campaign::sweep::{Job, Listener, RUNS_FOR_MARKS, Sums, Sweep, Tally, 
 use crate::cli::aftermath::{self, Aftermath};
 use crate::cli::failures::replay_command;
 use crate::cli::loaded::Scenarios;
-use crate::cli::program::program;
+use crate::cli::program::{PREFIX, program};
 use crate::cli::{failures, run, summary};
 use crate::scenario::Source;
 use crate::scenario::error::read_file;
 use crate::seeds::record::{self, Record, Status};
 use crate::seeds::replay;
+use crate::seeds::retry::{Retried, retry};
 use crate::system::Cause;
+
+/// Lines about records that did not simply replay. They follow the results, so that they break no line of those.
+static NOTES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 pub(super) fn main(command: &'static str) -> ExitCode {
     panics::keep_quiet();
     shell::set_command(command);
+    crate::cli::logging::install_subscriber(false);
     let arguments = Arguments::from_args();
-    match trials() {
-        Ok(trials) => libtest_mimic::run(&arguments, trials).exit_code(),
-        Err(why) => refuse(&why),
-    }
+    let code = trials().map_or_else(|why| refuse(&why), |trials| libtest_mimic::run(&arguments, trials).exit_code());
+    squall_ctl::terminal::err(format_args!("{}", NOTES.lock().unwrap_or_else(PoisonError::into_inner).concat()));
+    code
+}
+
+fn note(record: &Path, what: &str) {
+    NOTES.lock().unwrap_or_else(PoisonError::into_inner).push(format!("{}: {what}\n", squall_ctl::shown::path(record)));
 }
 
 /// Ends the program for a mistake in its settings.
@@ -51,13 +59,9 @@ fn trials() -> Result<Vec<Trial>, String> {
     let sources = (program().scenarios)().map_err(|error| error.to_string())?;
     let of_scenario = |source: Source| Trial::test(source.name.clone(), move || scenario(&source, base, count, shrink));
     let records = replay::files(Path::new(failures::OUT)).map_err(|error| format!("{}: {error}", failures::OUT))?;
-    // Several test targets share the folder. A file that names no system, or cannot be read, fails in each of them.
-    let is_ours = |path: &PathBuf| {
-        let of = read_file(path).ok().and_then(|text| record::split_system(&text)).map(|(name, _)| name);
-        of.is_none() || of == program().name
-    };
-    let of_record = |path: PathBuf| Trial::test(path.display().to_string(), move || regression(&path));
-    Ok(sources.into_iter().map(of_scenario).chain(records.into_iter().filter(is_ours).map(of_record)).collect())
+    let events = number("SQUALL_RETRY")?.unwrap_or(1).saturating_mul(1_000_000);
+    let of_record = |path: PathBuf| Trial::ignorable_test(path.display().to_string(), move || regression(&path, events, shrink));
+    Ok(sources.into_iter().map(of_scenario).chain(records.into_iter().map(of_record)).collect())
 }
 
 fn number(variable: &str) -> Result<Option<u64>, String> {
@@ -96,19 +100,7 @@ fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<(), F
         return Err(format!("seed {}: {}\n  again: {}", job.seed, program().blame(said), again(job.seed)).into());
     }
     if let Some((judged, cause)) = listener.first.get() {
-        let record = Record::of(judged, None).expect("the run has failed");
-        let how = Some(How::default());
-        return Err(match failures::write(record, cause, Path::new(failures::OUT)) {
-            Ok(path) => {
-                let (records, mut recorded) = (std::slice::from_ref(&path), None);
-                Aftermath { shrink, report: None }.work(records, 1, |_, judged| recorded = Some(judged));
-                aftermath::print_in_ci(records);
-                let told = failures::describe(judged, recorded.as_ref(), how, &replay_command(&path));
-                format!("{told}  recorded in {}", path.display())
-            }
-            Err(why) => format!("{}  NOT recorded: {why}", failures::describe(judged, None, how, &again(judged.plan.seed))),
-        }
-        .into());
+        return Err(recorded(judged, cause, shrink, &again(judged.plan.seed)).into());
     }
     let hits_nobody = |tally: &Tally| tally.leaders == 0 && tally.untried.values().any(|why| *why == Untried::Never);
     if !program().system.support().shows_leaders && report.tallies.iter().any(hits_nobody) {
@@ -120,14 +112,51 @@ fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<(), F
     if vacuous.is_empty() { Ok(()) } else { Err(format!("{} (SQUALL_SEED={base})", vacuous.trim()).into()) }
 }
 
-/// A record must pass, unless a person has marked it as open. Then it must fail as recorded.
-fn regression(path: &Path) -> Result<(), Failed> {
-    let record = program().record(path)?;
-    let judged = replay::replay_on(program().system, &record)?.judged;
-    match (&judged.failure, &record.status) {
-        (Some(failure), Status::Open(_)) if failure.property.name() == record.property => Ok(()),
-        (Some(_), _) => Err(failures::describe(&judged, None, Some(replay::how_of(&record)), &replay_command(path)).into()),
-        (None, Status::Open(_)) => Err("found a run that passes, expected a failure: set the record's status to Fixed".into()),
-        (None, Status::New | Status::Fixed) => Ok(()),
+/// Records a failure, shrinks it and describes it. `again` is the command that repeats it without a record.
+fn recorded(judged: &Judged, cause: &Cause, shrink: u32, again: &str) -> String {
+    let record = Record::of(judged, None).expect("the run has failed");
+    let how = Some(How { arena: judged.arena, ..How::default() });
+    match failures::write(record, cause, Path::new(failures::OUT)) {
+        Ok(path) => {
+            let (records, mut recorded) = (std::slice::from_ref(&path), None);
+            Aftermath { shrink, report: None }.work(records, 1, |_, judged| recorded = Some(judged));
+            aftermath::print_in_ci(records);
+            let told = failures::describe(judged, recorded.as_ref(), how, &replay_command(&path));
+            format!("{told}  recorded in {}", path.display())
+        }
+        Err(why) => format!("{}  NOT recorded: {why}", failures::describe(judged, None, how, again)),
     }
+}
+
+/// A record must pass, unless a person has marked it as open. Then it must fail as recorded. If its trace has changed, other seeds
+/// look for its failure for so many events.
+fn regression(path: &Path, events: u64, shrink: u32) -> Result<Completion, Failed> {
+    // Several test targets share the folder. A file that names no system, or cannot be read, fails in each of them.
+    let ours = program().name.as_deref().unwrap_or_default();
+    if let Some((theirs, _)) = record::split_system(&read_file(path)?).filter(|(theirs, _)| theirs != ours) {
+        let remedy = format!("if the system was renamed, write `system: {ours:?}` in the record");
+        note(path, &format!("skipped, because it is a record of {theirs:?} and this target tests {ours:?}; {remedy}"));
+        return Ok(Completion::ignored());
+    }
+    let record = program().record(path)?;
+    let is_open = matches!(record.status, Status::Open(_));
+    let judged = replay::replay_on(program().system, &record)?.judged;
+    if judged.failure.as_ref().is_some_and(|failure| !is_open || failure.property.name() != record.property) {
+        return Err(failures::describe(&judged, None, Some(replay::how_of(&record)), &replay_command(path)).into());
+    }
+    let Retried { tries, failed } = retry(program().system, &record, &judged, events)?;
+    let tried = format!("its trace has changed, so its plan was tried with {tries} other seeds");
+    match failed {
+        Some(Ran { judged, cause: Some(cause), .. }) if !is_open => {
+            let again = format!("{}{}", shell::command().trim_end_matches(PREFIX), shell::quoted(path));
+            return Err(format!("{tried}; the last one fails\n{}", recorded(&judged, &cause, shrink, &again)).into());
+        }
+        Some(_) => note(path, &format!("{tried}; the last one fails, so it is still open")),
+        None if is_open && judged.failure.is_none() => {
+            return Err("found a run that passes, expected a failure: set the record's status to Fixed".into());
+        }
+        None if tries > 0 => note(path, &format!("{tried}; the failure has not come back")),
+        None => {}
+    }
+    Ok(Completion::Completed)
 }

@@ -12,8 +12,9 @@ pub use load::{bundled, load};
 pub use squall_language::scenario::*;
 #[doc(inline)]
 pub use squall_language::scenario::{
-    Choices, Clock, Cut, Disk, DiskFailure, Engine, Event, Expect, Family, Fault, Invalid, Kv, Limits, Load, Mark, MessageKind,
-    Mishap, Mix, Nanos, Network, OpKind, Path, Property, Quiet, Range, ScenarioError, Source, Target, What, When, Whose,
+    Choices, Clock, Cut, Defect, Disk, DiskFailure, Engine, Event, Expect, Family, Fault, Invalid, Join, Kv, Limits, Load, Mark,
+    MessageKind, Mishap, Mix, Nanos, Network, OpKind, Path, Property, Quiet, Range, ScenarioError, Source, Target, What, When,
+    Whose,
 };
 
 /// The limits of the engine, which scenarios and plans share.

@@ -20,7 +20,7 @@ use crate::plan::text::{field, line, list};
 use crate::plan::written;
 use crate::plan::{Op, Plan};
 use crate::run::tape::Line;
-use crate::scenario::error::{parse_ron, read_file, without_bom};
+use crate::scenario::error::{parse_own, read_file, without_bom};
 use crate::scenario::text::{Text, blanked};
 use crate::scenario::{Invalid, Mark, Path as FieldPath, ScenarioError};
 
@@ -216,8 +216,8 @@ impl Record {
             check_format(file, text, FORMAT, "this record")?;
         }
         let mut record: Self = match format {
-            Some(1) => parse_ron(file, rest, "a seed record")?,
-            _ => parse_ron::<ShortRecord>(file, rest, "a seed record")?.into_record().map_err(locate)?,
+            Some(1) => parse_own(file, rest, "a seed record")?,
+            _ => parse_own::<ShortRecord>(file, rest, "a seed record")?.into_record().map_err(locate)?,
         };
         if named.as_deref() != system {
             let say =

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::record::{Record, Status, hex};
+use super::retry::{Retried, retry};
 use crate::campaign::single::{How, Judged};
 use crate::campaign::system::AnySystem;
 use crate::run::settings::SettingsError;
@@ -67,7 +68,39 @@ fn bug_is_active(record: &Record) -> bool {
 /// # Errors
 /// The action that a person must take.
 pub fn check(record: &Record) -> Result<(), String> {
-    let replayed = replay(record).map_err(|error| format!("cannot be run: {error}"))?;
+    compare(record, &replay(record).map_err(cannot_run)?)
+}
+
+/// As [`check`]. If the trace has changed, other seeds look for the failure for so many events. Returns the number of these seeds.
+///
+/// # Errors
+/// The action that a person must take. A failure that is back is recorded in the folder `out`.
+pub fn guard(record: &Record, events: u64, out: &Path) -> Result<u64, String> {
+    let replayed = replay(record).map_err(cannot_run)?;
+    // The search for a failure that is there ends early, so it can afford a higher limit.
+    let events = if must_fail(record) { events.saturating_mul(50) } else { events };
+    let Retried { tries, failed } = retry(key_value(), record, &replayed.judged, events).map_err(cannot_run)?;
+    match failed.and_then(|ran| Record::of(&ran.judged, None)) {
+        None => compare(record, &replayed).map(|()| tries),
+        Some(_) if must_fail(record) => Ok(tries),
+        Some(new) => {
+            let path = new.write(out).map_err(|error| format!("{}: {error}", out.display()))?;
+            let again = format!("cargo run -- replay {path:?}");
+            Err(format!("its trace has changed, and try {tries} with another seed fails: {}\n  again: {again}", new.message))
+        }
+    }
+}
+
+/// Returns whether a record's failure is expected in this build.
+pub(super) fn must_fail(record: &Record) -> bool {
+    wanted(record).flatten().is_some()
+}
+
+fn cannot_run(error: SettingsError) -> String {
+    format!("cannot be run: {error}")
+}
+
+fn compare(record: &Record, replayed: &Replayed) -> Result<(), String> {
     let found = replayed.judged.failure.as_ref().map(|failure| failure.property.name());
     let wanted = wanted(record);
     if let Some(wanted) = wanted

@@ -7,7 +7,7 @@
 //! `explicit`, which turns chance into faults. Not here: records and progress (`cli::shrink`).
 
 mod explicit;
-mod removals;
+pub(crate) mod removals;
 mod search;
 mod simpler;
 mod times;
@@ -98,6 +98,7 @@ impl Search<'_> {
             self.spell_out_chance();
             self.pass(1, times::fixed_triggers);
             self.pass(1, explicit::targets);
+            self.pass(1, simpler::choices);
             self.pass(1, simpler::numbers);
             self.pass(1, times::rounded);
             self.pass(1, times::end_of_phase);

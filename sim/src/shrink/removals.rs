@@ -32,11 +32,12 @@ pub(super) fn nodes(best: &Found) -> Vec<Edit> {
 }
 
 /// Removes a node. Later ones move up, and its faults hit a neighbour.
-fn remove_node(plan: &mut Plan, gone: u64) {
+pub(crate) fn remove_node(plan: &mut Plan, gone: u64) {
     plan.nodes -= 1;
     let nodes = plan.nodes;
     let renumber = |node: &mut u64| *node = (*node - u64::from(*node > gone)).min(nodes);
     let retarget = |who: &mut Target| {
+        let who = if let Target::With(_, inner) = who { inner } else { who };
         if let Target::Node(node) = if let Target::Not(inner) | Target::As(_, inner) = who { inner } else { who } {
             renumber(node);
         }

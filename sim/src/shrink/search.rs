@@ -11,12 +11,11 @@ use crate::campaign::in_order::in_order;
 use crate::campaign::single::{How, Probe};
 use crate::campaign::system::AnySystem;
 use crate::entropy::{Entropy, Owner};
-use crate::plan::Plan;
 use crate::plan::short::{CALM_DISK, CALM_ENGINE, CALM_NETWORK};
+use crate::plan::{Fault, Plan, When};
+use crate::scenario::{Nanos, What};
+use crate::seeds::retry::START_EVENTS;
 use crate::story::chronicle::Chronicle;
-
-/// The start of a run costs as much as so many events.
-const START_EVENTS: u64 = 1_000;
 
 /// A plan and its failing run.
 #[derive(Clone, Debug)]
@@ -88,6 +87,11 @@ impl Search<'_> {
     fn candidate(&self, edit: &Edit, attempt: usize, number: u64) -> Option<Plan> {
         let mut plan = Plan::clone(&self.best.plan);
         edit(&mut plan);
+        // This fault chooses the system, so no edit removes or moves it.
+        let deploys = |fault: &Fault| matches!(fault.what, What::Deploy { .. });
+        if !plan.faults.iter().any(deploys) {
+            plan.faults.splice(..0, self.best.plan.faults.iter().find(|fault| deploys(fault)).cloned());
+        }
         if plan == *self.best.plan {
             return None;
         }
@@ -99,6 +103,7 @@ impl Search<'_> {
             times::jitter(&mut plan, &mut stream);
         }
         times::fit_into_phase(&mut plan);
+        plan.faults.iter_mut().filter(|fault| deploys(fault)).for_each(|fault| fault.when = When::At(Nanos(0)));
         // A user's commands are longer as text than in the log, so a plan may be invalid only for their length.
         let is_valid = plan.validate().is_ok()
             || self.best.plan.validate().is_err() && Plan { clients: Vec::new(), ..plan.clone() }.validate().is_ok();

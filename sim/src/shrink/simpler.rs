@@ -27,6 +27,9 @@ pub(super) fn conditions(Found { plan, .. }: &Found) -> Vec<Edit> {
         edit(|plan| plan.disk = CALM_DISK),
         edit(|plan| plan.clocks.clear()),
         edit(|plan| plan.priorities.clear()),
+        edit(|plan| {
+            plan.faults.iter_mut().filter(|it| matches!(it.what, What::Deploy { .. })).for_each(|it| it.what = What::deploy())
+        }),
     ];
     let engine = EngineChanges::between(&plan.engine, &calm).each().into_iter();
     edits.extend(engine.map(|change| edit(move |plan| plan.engine = change.applied_to(plan.engine))));
@@ -106,6 +109,22 @@ pub(super) fn clients(best: &Found) -> Vec<Edit> {
             set_dues(&mut plan.clients[at - 1], dues);
         })
     }));
+    edits
+}
+
+/// Drops the first choice of a user's command that refers to answers, as in `Ack($Take.id) spending own else Take`.
+pub(super) fn choices(best: &Found) -> Vec<Edit> {
+    let mut edits = Vec::new();
+    for (client, its) in best.plan.clients.iter().enumerate() {
+        for (at, operation) in its.operations.iter().enumerate() {
+            if let Op::Put(value) = &operation.op
+                && let Some((_, rest)) = value.tag().split_once(" else ").filter(|(first, _)| first.contains('$'))
+            {
+                let op = Op::Put(Value::sized(rest, 0));
+                edits.push(edit(move |plan| plan.clients[client].operations[at].op = op.clone()));
+            }
+        }
+    }
     edits
 }
 

@@ -5,6 +5,7 @@ use crate::entropy::Stream;
 use crate::plan::{Client, Ends, Fault, Pace, Plan, When};
 use crate::run::record::course::Struck;
 use crate::scenario::{Nanos, Target};
+use crate::seeds::retry::start;
 
 const MS: u64 = 1_000_000;
 
@@ -41,12 +42,6 @@ pub(super) fn of_operations(best: &Found) -> Vec<Edit> {
             set_dues(client, dues);
         }
     })]
-}
-
-/// The earliest time at which a fault can begin.
-const fn start(fault: &mut Fault) -> &mut u64 {
-    let (When::At(start) | When::On { after: start, .. } | When::DiskOp { after: start, .. }) = &mut fault.when;
-    &mut start.0
 }
 
 /// Removes faults behind the safety phase, and lets longer ones end with it.

@@ -10,12 +10,15 @@ mod binary;
 mod bystanders;
 mod campaigns;
 mod check;
+mod handles;
 mod hunt;
 #[cfg(feature = "mutants")]
 mod hunts;
 mod interrupt;
 mod lost_output;
 mod orders;
+#[cfg(programs)]
+mod programs;
 mod readme;
 mod records;
 mod revive;

@@ -1,5 +1,9 @@
 //! The test target of a user, as a user meets it. This program starts itself as that target, in a folder of its own.
 
+mod any_protocol;
+mod applications;
+mod drawing;
+mod jobs;
 mod protocols;
 mod raw_node;
 mod systems;
@@ -36,6 +40,8 @@ impl Package {
     fn run(&self, (system, mistake): (&str, &str), arguments: &str, code: i32) -> String {
         let mut command = Command::new(std::env::current_exe().expect("this program"));
         command.args(arguments.split_whitespace()).current_dir(&self.0).env(SYSTEM, system).env(systems::MISTAKE, mistake);
+        // Only the shortest runs try their records with other seeds.
+        command.env("BUG", mistake).env("SQUALL_RETRY", if system == "lone" { "1" } else { "0" });
         let output = command.env("SQUALL_SEED", "1").env("SQUALL_SEEDS", "2").env_remove("CI").output().expect("it starts");
         let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         assert_eq!(output.status.code(), Some(code), "{said}");
@@ -79,7 +85,10 @@ fn a_failure_is_recorded_replayed_and_a_regression_test_from_then_on() {
         &package.run(("other", ""), &format!("squall replay {record}"), 2),
         &["of the system Sum, expected one of the system Other"],
     );
-    has(&package.run(("other", ""), "", 0), &["1 passed"]);
+    has(
+        &package.run(("other", ""), "", 0),
+        &["1 passed", "1 ignored", r#"of "Sum" and this target tests "Other""#, r#"`system: "Other"`"#],
+    );
     let refused =
         squall_sim::seeds::record::Record::read(&package.0.join(&record)).expect_err("it is not of the key-value store");
     has(&refused.to_string(), &["of the system Sum, expected one of Squall's key-value store"]);
@@ -113,7 +122,6 @@ fn mistakes_in_the_code_are_named_as_the_users() {
         has(&fails(mistake), &["brief seed 1: nondeterminism", "look at Sum: it must use no clock", "applies"]);
     }
     has(&package.run(("plain", "unsaved"), "squall run snapshots/any --seed 1", 10), &["look at Sum", "#[serde(skip)]"]);
-    has(&package.run(("json", ""), "", 2), &["Json: the operation Command cannot be drawn", ".operation("]);
     has(&package.run(("misspelt", ""), "", 2), &["found `without(\"Rest\")`, expected one of Add, Reset, Get"]);
 }
 
@@ -221,6 +229,21 @@ fn a_rate_shrinks_to_a_single_message_and_a_hunt_excuses_its_open_record() {
     package.run(("lone", "pinged"), &format!("{hunt}/missing"), 2);
 }
 
+fn a_record_whose_trace_has_changed_goes_on_guarding() {
+    let (package, shifted) = (Package::new("shifted", ""), ("lone", "shifted"));
+    package.run(("lone", "unlucky"), "squall hunt --runs 40 --seed 1 --jobs 1 --failures 1", 10);
+    let record = package.record();
+    package.run(shifted, &format!("squall replay {record}"), 0);
+    let said = package.run(shifted, &record, 101);
+    has(&said, &["its trace has changed, so its plan was tried with", "bad luck"]);
+    let again = said.lines().find_map(|line| line.strip_prefix("  again: ")?.split_once(" -- ")).expect("a command");
+    package.run(shifted, again.1, 10);
+    has(&package.run(LONE, &record, 0), &["other seeds; the failure has not come back"]);
+    let text = std::fs::read_to_string(package.0.join(&record)).expect("a record");
+    std::fs::write(package.0.join(&record), text.replace("status: New", "status: Open(\"later\")")).expect("a file");
+    has(&package.run(shifted, &record, 0), &["so it is still open"]);
+}
+
 fn a_raft_with_drawn_ids_passes_and_gets_orders() {
     let faults = r#"faults: [(when: At("350ms"), what: Change(without: Follower))], sometimes: ["members_changed"],"#;
     let package = Package::new("raft", faults);
@@ -252,7 +275,7 @@ fn decoded<T: serde::de::DeserializeOwned>(bytes: &[u8]) -> T {
 }
 
 macro_rules! trials {
-    ($($test:ident),* $(,)?) => {
+    ($($test:path),* $(,)?) => {
         vec![$(Trial::test(stringify!($test), || {
             $test();
             Ok(())
@@ -267,6 +290,21 @@ fn main() -> ExitCode {
     let trials = trials![
         a_failure_is_recorded_replayed_and_a_regression_test_from_then_on,
         a_model_judges_the_answers,
+        applications::the_queue_of_the_guide_passes_and_shows_its_own_things,
+        applications::a_rule_across_members_finds_a_deposed_worker,
+        applications::the_record_of_an_async_client_shrinks,
+        applications::service_code_must_keep_the_promises_of_apply,
+        applications::two_versions_meet,
+        applications::a_record_with_a_renamed_field_of_an_answer_is_refused,
+        applications::a_check_need_not_know_an_operation_that_is_left_out,
+        applications::terms_are_real_unless_bare_nodes_serve,
+        applications::replicas_differ_in_a_field_that_no_answer_shows,
+        applications::an_open_record_excuses_only_its_own_rule,
+        drawing::most_receipts_are_valid_in_each_form,
+        drawing::a_record_with_a_stale_receipt_shrinks_and_replays,
+        drawing::types_that_serde_does_not_describe_are_drawn,
+        drawing::plain_bugs_are_found,
+        drawing::the_order_of_a_hash_map_counts_only_if_it_decides,
         a_sound_state_machine_passes_under_faults,
         mistakes_in_the_code_are_named_as_the_users,
         an_endless_loop_is_named_as_the_users,
@@ -276,6 +314,11 @@ fn main() -> ExitCode {
         faults_that_a_protocol_cannot_meet_are_counted,
         mistakes_in_a_protocol_are_named,
         a_rate_shrinks_to_a_single_message_and_a_hunt_excuses_its_open_record,
+        a_record_whose_trace_has_changed_goes_on_guarding,
+        any_protocol::a_gossip_map_passes_and_its_bugs_break_its_own_rules,
+        any_protocol::misspelt_names_of_a_protocol_are_refused_at_their_place,
+        any_protocol::a_protocol_is_judged_by_its_own_model_and_rules,
+        any_protocol::the_guide_for_protocols_shows_code_that_runs,
         a_raft_with_drawn_ids_passes_and_gets_orders,
         mistakes_in_a_raft_are_named,
     ];

@@ -10,7 +10,7 @@ use crate::systems::mistake;
 #[derive(Debug, Default)]
 pub struct Lone {
     store: Store,
-    pings: u64,
+    pub pings: u64,
     last_ping: u128,
 }
 
@@ -26,6 +26,12 @@ impl Protocol for Lone {
 
     fn start(records: Vec<Request>, io: &mut Io<'_, Self>) -> Self {
         let mut node = Self::default();
+        if mistake() == "shifted" {
+            io.random();
+        }
+        if matches!(mistake(), "unlucky" | "shifted") && io.random().is_multiple_of(32) {
+            io.fail("bad luck");
+        }
         if !records.is_empty() {
             io.mark("recovered");
         }

@@ -52,7 +52,7 @@ impl Machine for Sum {
     }
 
     fn query(&self, query: Command) -> Option<(u64, u64)> {
-        matches!(query, Command::Get).then_some((self.sum, 0))
+        matches!(query, Command::Get).then_some((self.sum, if mistake() == "wrong" { 0 } else { self.revision }))
     }
 }
 
@@ -61,20 +61,9 @@ pub fn mistake() -> &'static str {
     FOUND.get_or_init(|| std::env::var(MISTAKE).unwrap_or_default())
 }
 
-/// Its command does not tell a deserializer what it needs.
-#[derive(Default, Serialize, Deserialize)]
-struct Json;
-
-impl Machine for Json {
-    type Command = serde_json::Value;
-    type Answer = ();
-
-    fn apply(&mut self, _: serde_json::Value, _: &Applying) {}
-}
-
 /// The `main` of a user's test target.
 pub fn main(system: &str) -> ExitCode {
-    let sum = Storm::<Sum>::new().mark("large", |_, (sum, _)| *sum > 5).mark("huge", |_, (sum, _)| *sum > 1 << 40);
+    let sum = Storm::<Sum>::new().small_values().mark("large", |_, (sum, _)| *sum > 5).mark("huge", |_, (sum, _)| *sum > 1 << 40);
     let model = |sum: &mut u64, command| {
         match command {
             Command::Add(add) => *sum += add,
@@ -84,6 +73,7 @@ pub fn main(system: &str) -> ExitCode {
         (*sum, 0)
     };
     match system {
+        _ if system.starts_with("app") => crate::applications::main(system),
         "plain" => sum.main(),
         "model" => sum.model(0, model).main(),
         "invariant" => {
@@ -95,7 +85,6 @@ pub fn main(system: &str) -> ExitCode {
         "other" => sum.named("Other").main(),
         "misspelt" => sum.without("Rest").main(),
         "bytes" => squall_sim::subject_main("Bytes", squall_sim::run::subject::KvSubject, &["single-node"]),
-        "json" => Storm::<Json>::new().main(),
-        other => panic!("no system {other}"),
+        other => crate::any_protocol::main(other).unwrap_or_else(|| crate::drawing::main(other)),
     }
 }

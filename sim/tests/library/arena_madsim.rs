@@ -12,7 +12,12 @@ use squall_sim::campaign::single::{How, Judged, judge};
 use squall_sim::plan::Plan;
 use squall_sim::run::finish::Outcome;
 use squall_sim::run::subject::KvSubject;
-use squall_sim::scenario::{Capability, Expect, Scenario, Source, bundled};
+use squall_sim::scenario::{Capability, Expect, Scenario, Source};
+
+/// The bundled scenarios of bare nodes. Handles run only in the world.
+fn bundled() -> Vec<Source> {
+    squall_sim::scenario::bundled().into_iter().filter(|source| !source.name.starts_with("handles/")).collect()
+}
 
 /// The scenarios whose runs are compared with runs in fresh processes: every seventh, and all ten times with `SQUALL_NIGHTLY=1`
 /// in the environment. What a process keeps from earlier runs hardly depends on the scenario.

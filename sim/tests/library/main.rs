@@ -9,8 +9,6 @@ mod crashpoints;
 mod determinism;
 mod disk_conformance;
 mod driver;
-#[cfg(madsim)]
-mod joins;
 mod light_snapshots;
 mod link_faults;
 mod liveness;

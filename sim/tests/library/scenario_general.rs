@@ -8,7 +8,7 @@ use squall_sim::scenario::{Event, GENERAL, Range, Scenario, What, load};
 #[test]
 fn its_plans_are_valid_and_have_every_row_of_the_tables() {
     let scenario = load(GENERAL).unwrap()[0].scenario().unwrap();
-    let (mut kinds, mut events) = (BTreeSet::from(["anything"]), BTreeSet::new());
+    let (mut kinds, mut events) = (BTreeSet::new(), BTreeSet::new());
     let mut settings: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for seed in 0..60 {
         let plan = Plan::draw(GENERAL, &scenario, seed);
@@ -25,7 +25,7 @@ fn its_plans_are_valid_and_have_every_row_of_the_tables() {
             }
         }
     }
-    assert_eq!((kinds, events), (What::KINDS.into(), Event::ALL.into()));
+    assert_eq!((kinds, events), (What::bare_kinds().collect(), Event::ALL.into()));
     settings.retain(|_, values| values.len() < 2);
     assert_eq!(settings, BTreeMap::new());
 }

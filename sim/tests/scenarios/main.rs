@@ -8,14 +8,15 @@ mod activity;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::process::{Command, ExitCode};
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use libtest_mimic::{Arguments, Failed, Trial};
-use squall_sim::campaign::panics;
 use squall_sim::campaign::single::How;
 use squall_sim::campaign::sweep::{Job, Named, RUNS_FOR_MARKS, Sums, Sweep};
+use squall_sim::campaign::{key_value, panics};
 use squall_sim::plan::Plan;
-use squall_sim::run::subject::KvSubject;
+use squall_sim::run::Options;
 use squall_sim::scenario::{self, Source};
 
 /// The seeds that always run. `SQUALL_NIGHTLY` runs more of them.
@@ -80,8 +81,7 @@ fn run(source: &Source, seeds: &Seeds) -> Result<(), Failed> {
     let stop = AtomicBool::new(false);
     let sweep = Sweep { scenarios: std::slice::from_ref(&named), jobs: &jobs, workers: 1, how: How::default(), stop: &stop };
     let sums = Sums::new(sweep.scenarios).keeping_failures();
-    let ended = sweep.run_into(&sums, &KvSubject, &()).and_then(|()| sweep.search_marks(&sums, &KvSubject, &()));
-    ended.map_err(|(name, error)| format!("{name}: {error}"))?;
+    sweep.run_bundled(&sums).map_err(|(name, error)| format!("{name}: {error}"))?;
     let report = sums.take(&sweep);
     if let Some((job, said)) = report.panicked.first() {
         return Err(format!("seed {}: {said}", job.seed).into());
@@ -105,6 +105,14 @@ fn run(source: &Source, seeds: &Seeds) -> Result<(), Failed> {
     if tally.is_rarely_available() {
         return Err(format!("vacuous: {} of {} runs were unavailable", tally.unavailable, tally.runs).into());
     }
+    // The faults of handles begin before any client is served, so their activity is not measured.
+    if named.scenario.has_handles() {
+        return seeds
+            .fixed
+            .clone()
+            .take(1)
+            .try_for_each(|seed| is_alike_unwatched(Plan::draw(&named.name, &named.scenario, seed)));
+    }
     for seed in seeds.fixed.clone() {
         let again = format!("cargo run --release -- run {} --seed {seed}", named.name);
         let plan = Plan::draw(&named.name, &named.scenario, seed);
@@ -112,4 +120,15 @@ fn run(source: &Source, seeds: &Seeds) -> Result<(), Failed> {
         checked.map_err(|why| format!("seed {seed}: {why}\n  again: {again}"))?;
     }
     Ok(())
+}
+
+/// The operator of handles reads the judge's records. Checks must not change a run all the same.
+fn is_alike_unwatched(plan: Plan) -> Result<(), Failed> {
+    let plan = Arc::new(plan);
+    let [watched, unwatched] = [true, false].map(|checks| {
+        let how = How { options: Options { checks, ..Options::default() }, ..How::default() };
+        Some(key_value().judge(Arc::clone(&plan), how, &|_| ()).ok()?.judged.outcome?.hash)
+    });
+    let differs = || format!("seed {}: found the hash {watched:x?} with checks, and {unwatched:x?} without", plan.seed).into();
+    (watched.is_some() && watched == unwatched).then_some(()).ok_or_else(differs)
 }

@@ -111,11 +111,13 @@ impl Arenas {
         if name == Self::Both.name() { Some(Self::Both) } else { ArenaKind::from_name(name).map(Self::One) }
     }
 
-    /// The arena of a scenario's run. If every run of it has older members or a tight driver, most have the driver.
+    /// The arena of a scenario's run. If every run of it has older members or a tight driver, most have the driver. Handles run
+    /// only in the world.
     #[must_use]
     pub fn of_run(self, scenario: &Scenario, seed: u64) -> ArenaKind {
         let needs_driver = self == Self::Both && (scenario.engine.older_nodes.low > 0 || scenario.engine.tight_driver.low);
         match self.of_seed(seed) {
+            _ if scenario.has_handles() => ArenaKind::World,
             ArenaKind::World if needs_driver => ArenaKind::Madsim,
             ArenaKind::Madsim if needs_driver => ArenaKind::World,
             arena => arena,

@@ -210,6 +210,10 @@ pub trait Arena<P: Process>: Sized {
     /// Lets a fate wait on a directed link for its message. An arena without single messages does nothing.
     fn add_trap(&mut self, _from: NodeId, _to: NodeId, _trap: Trap) {}
 
+    /// Sends a message for a node without its process. An arena without single messages does nothing.
+    #[doc(hidden)]
+    fn send_for(&mut self, _from: NodeId, _to: NodeId, _message: P::Message, _observer: &mut impl Observer<P>) {}
+
     /// Makes all later draws from other entropy. An arena that cannot branch does nothing.
     fn reseed(&mut self, _entropy: Entropy) {}
 

@@ -127,6 +127,10 @@ impl<P: Process> Arena<P> for World<P> {
         self.add_trap(from, to, trap);
     }
 
+    fn send_for(&mut self, from: NodeId, to: NodeId, message: P::Message, observer: &mut impl Observer<P>) {
+        self.send_for(from, to, message, observer);
+    }
+
     fn reseed(&mut self, entropy: Entropy) {
         self.reseed(entropy);
     }

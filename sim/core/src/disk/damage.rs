@@ -42,6 +42,7 @@ impl Disk {
 
     /// Deletes every file.
     pub(super) fn wipe(&mut self) {
+        self.annex = super::annex::Annex::default();
         let promised = self.folder.promised().clone();
         self.folder.scarred |= promised.iter().next().is_some();
         self.folder.parted = Some(promised);

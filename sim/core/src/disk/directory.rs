@@ -35,14 +35,14 @@ pub(super) enum Change {
 }
 
 impl Change {
-    fn names(&self) -> [&FileName; 2] {
+    pub(super) fn names(&self) -> [&FileName; 2] {
         match self {
             Self::Link { name, .. } | Self::Unlink { name, .. } => [name, name],
             Self::Rename { from, to, .. } => [from, to],
         }
     }
 
-    fn touches(&self, other: &Self) -> bool {
+    pub(super) fn touches(&self, other: &Self) -> bool {
         self.names().iter().any(|name| other.names().contains(name))
     }
 }

@@ -9,6 +9,7 @@ use squall_raft::process::{DiskError, DiskOp, DiskReply, FileName};
 use squall_raft::store::format::SegmentId;
 
 use super::device::{Field, Issued};
+use super::tree::FileSystem;
 use super::{Disk, Draw};
 use crate::entropy::v1::{below, mix};
 
@@ -281,7 +282,7 @@ impl Disk {
     fn fail(&mut self, issued: &Issued, draw: &Draw<'_>) {
         match &issued.what {
             DiskOp::Sync { file } => self.forget(file, issued, draw),
-            DiskOp::SyncDir => self.folder.sync_failing(draw),
+            DiskOp::SyncDir if self.tree.is_none() => self.folder.sync_failing(draw),
             DiskOp::Write { .. } | DiskOp::WriteSync { .. } => self.write_in_part(&issued.what, issued, draw),
             _ => {}
         }
@@ -289,6 +290,9 @@ impl Disk {
 
     /// Applies the effects of a failed sync to a file.
     fn forget(&mut self, file: &FileName, issued: &Issued, draw: &Draw<'_>) {
+        if self.tree.is_some_and(FileSystem::is_ordered) {
+            return;
+        }
         let reverts = draw(issued.stamp, 0, Field::Reverts) & 1 == 1;
         if let Ok(file) = self.file_mut(file) {
             file.sync_failing(reverts, draw);
@@ -298,6 +302,10 @@ impl Disk {
     /// Writes a drawn part of the bytes of a failed write into the page cache, if there is room.
     fn write_in_part(&mut self, what: &DiskOp, issued: &Issued, draw: &Draw<'_>) {
         let (DiskOp::Write { file, offset, bytes } | DiskOp::WriteSync { file, offset, bytes }) = what else { return };
+        // A program is told of a short write instead.
+        if self.tree.is_some() {
+            return;
+        }
         let kept = below(draw(issued.stamp, 0, Field::FailedWrite), bytes.len() as u64);
         let part = bytes.slice(..usize::try_from(kept).unwrap_or(0));
         let mut write = DiskOp::Write { file: file.clone(), offset: *offset, bytes: part };

@@ -14,6 +14,7 @@
 //! Not here: the timing of operations (`device`), their faults (`fault`), and the sharing of pages between clones
 //! (`content`). Read next: `file`.
 
+pub(crate) mod annex;
 mod content;
 mod damage;
 #[doc(hidden)]
@@ -25,6 +26,8 @@ mod order;
 mod power;
 #[cfg(test)]
 mod tests;
+#[doc(hidden)]
+pub mod tree;
 mod volume;
 
 use std::sync::Arc;
@@ -89,6 +92,9 @@ pub struct Disk {
     capacity_bytes: Option<u64>,
     /// The first byte that the last sync changed in its file.
     synced_from: u64,
+    pub(crate) annex: annex::Annex,
+    /// Set if its names stand for nested folders.
+    tree: Option<tree::FileSystem>,
 }
 
 impl Disk {
@@ -107,6 +113,9 @@ impl Disk {
     fn execute_taking(&mut self, op: &mut DiskOp, stamp: Stamp) -> Result<DiskReply, DiskError> {
         if self.capacity_bytes.is_some() {
             self.check_room_for(op)?;
+        }
+        if self.tree.is_some() && self.execute_in_tree(op, stamp)? {
+            return Ok(DiskReply::Done);
         }
         match op {
             DiskOp::Write { file, offset, bytes } => self.file_mut(file)?.write(stamp, *offset, std::mem::take(bytes))?,
@@ -223,7 +232,7 @@ impl Disk {
         if self.folder.live.get(name).is_some() {
             return Err(DiskError::Exists);
         }
-        if !name.is_plain() {
+        if !name.is_plain() && self.tree.is_none() {
             return Err(DiskError::Io);
         }
         let free = (self.free_from..self.files.len()).find(|at| self.files[*at].is_none()).unwrap_or(self.files.len());
@@ -238,7 +247,7 @@ impl Disk {
 
     fn rename(&mut self, from: &FileName, to: &FileName, stamp: Stamp) -> Result<(), DiskError> {
         let file = self.folder.live.get(from).ok_or(DiskError::NotFound)?;
-        if !to.is_plain() {
+        if !to.is_plain() && self.tree.is_none() {
             return Err(DiskError::Io);
         }
         if from != to {

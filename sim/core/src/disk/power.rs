@@ -20,6 +20,7 @@ use super::content::Content;
 use super::device::Field;
 use super::directory::Folder;
 use super::file::{Edit, File, Hold, Pending};
+use super::tree::FileSystem;
 use super::{Disk, Draw, SECTOR, Stamp};
 use crate::entropy::v1::{below, chance_ppm, mix};
 
@@ -95,12 +96,15 @@ struct Failing<'a> {
     loss: PowerLoss,
     /// Lost promises of the current file.
     broken: u64,
+    tree: Option<FileSystem>,
+    /// Set if the current file has lost a change of its length. An ordered file system then loses all later changes.
+    has_gap: bool,
 }
 
 impl Disk {
     pub(super) fn lose_power(&mut self, style: u64, draw: &Draw<'_>) -> PowerLoss {
         let kept_ppm = usize::try_from(below(style, KEPT_PPM.len() as u64)).map_or(0, |at| KEPT_PPM[at]);
-        let mut failing = Failing { kept_ppm, draw, loss: PowerLoss::default(), broken: 0 };
+        let mut failing = Failing { kept_ppm, draw, loss: PowerLoss::default(), broken: 0, tree: self.tree, has_gap: false };
         failing.folder(&mut self.folder);
         for file in self.files.iter_mut().flatten().map(Arc::make_mut) {
             failing.file(file);
@@ -112,8 +116,11 @@ impl Disk {
 
 impl Failing<'_> {
     fn folder(&mut self, folder: &mut Folder) {
+        let mut lost = Vec::new();
         for pending in std::mem::take(&mut folder.changes) {
-            let may_survive = pending.hold != Hold::Forgotten;
+            // In a tree, a change depends on the earlier ones of its names, or in a journal on all.
+            let depends_on = |earlier| self.tree == Some(FileSystem::Journaled) || pending.what.touches(earlier);
+            let may_survive = pending.hold != Hold::Forgotten && !lost.iter().any(depends_on);
             let kept = pending.on_media || may_survive && (self.is_spared(&pending) || self.is_kept(&pending));
             if kept {
                 folder.media.apply(&pending.what);
@@ -129,6 +136,7 @@ impl Failing<'_> {
                 self.loss.broken += 1;
             }
             self.loss.changes.push((pending.stamp, kept));
+            lost.extend((!kept && self.tree.is_some()).then_some(pending.what));
         }
         folder.live = folder.media.clone();
         folder.agree();
@@ -147,6 +155,7 @@ impl Failing<'_> {
 
     fn file(&mut self, file: &mut File) {
         let edits = std::mem::take(&mut file.edits);
+        self.has_gap = false;
         // The loss of a misdirected write shows only if data lies behind it, so the other edits are settled first.
         let (astray, others): (Vec<_>, Vec<_>) = edits.into_iter().partition(|edit| matches!(edit.hold, Hold::Astray { .. }));
         // A lying device keeps accepted writes in its own cache and writes them to the medium in order. A drawn prefix of
@@ -224,11 +233,21 @@ impl Failing<'_> {
 
     /// Writes the surviving part of an edit to the medium. Surviving data counts as promised from now on.
     fn draw_fate(&mut self, file: &mut File, edit: &Pending<Edit>) -> WriteFate {
-        let kept = self.is_kept(edit);
+        let is_ordered = self.tree.is_some_and(FileSystem::is_ordered);
+        let resizes = !matches!(&edit.what, Edit::Write { offset, bytes } if offset + bytes.len() as u64 <= file.media.len());
+        let (has_gap, kept) = (self.has_gap, !self.has_gap && self.is_kept(edit));
+        self.has_gap |= is_ordered && resizes && !kept;
+        let draw = |stamp, sector, field| match (field, (self.draw)(stamp, sector, field)) {
+            (Field::CutAt, _) if has_gap => 0,
+            // An append is cut, and any other write is torn in whole sectors.
+            (Field::CutAt, bits) if is_ordered => bits & !1 | u64::from(resizes),
+            (Field::Garbage, bits) if is_ordered => bits | 1,
+            (_, bits) => bits,
+        };
         let images = std::iter::once(&mut file.media).chain(&mut file.parted);
         let (mut fate, mut lost_bytes) = (WriteFate::Kept, 0);
         for image in images {
-            (fate, lost_bytes) = edit.survive(image, kept, self.draw);
+            (fate, lost_bytes) = edit.survive(image, kept, &draw);
         }
         self.loss.lost_bytes += lost_bytes;
         fate

@@ -2,10 +2,11 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use squall_raft::process::{DiskError, DiskOp, DiskReply};
-use squall_raft::server::files;
+use squall_raft::process::{DiskError, DiskOp, DiskReply, FileName};
+use squall_raft::server::files::{self, Disk as _};
 
 use super::{Disk, Stamp, device};
+use crate::entropy::Stream;
 use crate::entropy::v1::mix;
 
 /// A simulated folder that knows what was synced. Clones share the files.
@@ -38,6 +39,29 @@ impl Volume {
         self.content().0.capacity_bytes = bytes;
     }
 
+    /// Leaves room for so many more bytes.
+    pub(crate) fn fill(&self, free_bytes: u64) {
+        let disk = &mut self.content().0;
+        disk.capacity_bytes = Some(disk.used_bytes() + free_bytes);
+    }
+
+    /// Changes one byte or a run of bytes, from one that is not zero on. Returns `None` if there is none.
+    pub(crate) fn rot(&mut self, draws: &mut Stream) -> Option<()> {
+        let Ok(DiskReply::Files(files)) = self.execute(&DiskOp::List) else { return None };
+        let read = |(file, len): (FileName, u64)| match self.execute(&DiskOp::Read { file: file.clone(), offset: 0, len }) {
+            Ok(DiskReply::Bytes(bytes)) => Some((file, bytes)),
+            _ => None,
+        };
+        let files = Vec::from_iter(files.into_iter().filter_map(read));
+        let mut places =
+            files.iter().flat_map(|(file, bytes)| (0..bytes.len()).filter(|at| bytes[*at] != 0).map(move |at| (file, bytes, at)));
+        let mut below = |count: usize| usize::try_from(draws.below(count.max(1) as u64)).unwrap_or(0);
+        let (file, bytes, at) = places.nth(below(places.clone().count()))?;
+        let (len, bit) = (1 + below(2) * below(512), 1 << below(8));
+        let bytes = bytes[at..].iter().take(len).map(|byte| byte ^ bit).collect();
+        self.execute(&DiskOp::WriteSync { file: file.clone(), offset: at as u64, bytes }).ok().map(drop)
+    }
+
     fn content(&self) -> MutexGuard<'_, (Disk, Stamp)> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -48,5 +72,10 @@ impl files::Disk for Volume {
         let (disk, stamp) = &mut *self.content();
         stamp.ordinal += 1;
         disk.execute(op, *stamp)
+    }
+
+    fn room(&self) -> Option<(u64, u64)> {
+        let disk = &self.content().0;
+        disk.capacity_bytes.map(|all| (all.saturating_sub(disk.used_bytes()), all))
     }
 }

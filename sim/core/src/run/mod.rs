@@ -177,8 +177,9 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// If the system rejects the plan's settings.
     #[inline(never)]
     pub(crate) fn boot(plan: Arc<Plan>, system: &S, how: How, observer: &mut Watcher<'_, S>) -> Result<Self, SettingsError> {
+        let system = system.for_run(&plan);
         let setup = system.set_up(plan, how, Abilities::of::<_, A>())?;
-        Ok(Self::assemble(system.clone(), setup, how.options, observer))
+        Ok(Self::assemble(system, setup, how.options, observer))
     }
 
     /// Puts a run together, and begins it.
@@ -231,6 +232,9 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             let Some(node) = clock.node() else { continue };
             self.arena.set_clock_offset(NodeId(node), clock.offset.0, &mut both);
             self.arena.set_clock_rate(NodeId(node), clock.rate_ppm, &mut both);
+        }
+        if S::HAS_OUTSIDE {
+            self.arena.start(NodeId(self.plan.nodes + 1), &mut both);
         }
         for node in 1..=self.plan.nodes {
             self.start_node(node, observer);
@@ -470,8 +474,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     }
 }
 
-#[doc(hidden)]
-pub fn calm(plan: &Plan) -> Calm {
+fn calm(plan: &Plan) -> Calm {
     let rates_ppm = plan.clocks.iter().filter_map(|clock| Some((clock.node()?, clock.rate_ppm))).collect();
     Calm { network: plan.network, fsync: plan.disk.fsync, rates_ppm }
 }

@@ -9,6 +9,8 @@
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::time::Duration;
 
+use crate::run::record::logs;
+
 /// The most wall time that a run may take.
 pub(super) const LIMIT: Duration = Duration::from_secs(120);
 
@@ -63,7 +65,7 @@ pub(super) fn stream<T: Send + 'static>(backlog: usize, work: impl FnOnce(SyncSe
 
 #[expect(clippy::disallowed_methods, reason = "one thread for one run; the run itself has no other")]
 fn spawn(work: Box<dyn FnOnce() + Send>) {
-    drop(std::thread::spawn(work));
+    drop(std::thread::spawn(logs::inherited(work)));
 }
 
 #[cfg(test)]

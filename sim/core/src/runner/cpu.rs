@@ -1,17 +1,31 @@
 //! The CPU time that runs take. Nothing in a run sees it.
 
+use std::cell::Cell;
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use rustix::time::ClockId;
+
+thread_local! {
+    static OF_CHILDREN_NS: Cell<u64> = const { Cell::new(0) };
+}
+static OF_ALL_CHILDREN_NS: AtomicU64 = AtomicU64::new(0);
+
+/// Counts the CPU time of a child process as that of this thread.
+pub fn add_child(cpu_ns: u64) {
+    OF_CHILDREN_NS.set(OF_CHILDREN_NS.get() + cpu_ns);
+    OF_ALL_CHILDREN_NS.fetch_add(cpu_ns, Ordering::Relaxed);
+}
 
 /// CPU time of this thread.
 #[must_use]
 pub fn cpu_ns() -> u64 {
-    clock_ns(ClockId::ThreadCPUTime)
+    clock_ns(ClockId::ThreadCPUTime) + OF_CHILDREN_NS.get()
 }
 
 /// CPU time of all threads of this process.
 #[must_use]
 pub fn process_cpu_ns() -> u64 {
-    clock_ns(ClockId::ProcessCPUTime)
+    clock_ns(ClockId::ProcessCPUTime) + OF_ALL_CHILDREN_NS.load(Ordering::Relaxed)
 }
 
 fn clock_ns(clock: ClockId) -> u64 {

@@ -9,7 +9,8 @@
 //!               |                crash, start ------ up: all that was promised is there
 //! ```
 //!
-//! The world is cloned at every point, so that the part before it runs only once. A node crashes in three ways at each
+//! The world is cloned at every point, so that the part before it runs only once. Handles cannot be cloned, so their
+//! branches repeat that part. A node crashes in three ways at each
 //! operation. The power fails during the operation, which is then executed wholly, partly or not at all, as drawn. The
 //! power fails after the node has learned of the end. Or the process is killed at that moment, and the page cache
 //! survives. During recoveries the power fails, during the operation and after it. Every operation is tried. The
@@ -147,11 +148,11 @@ pub fn walk<S: System>(
 ) -> Result<Walk, SettingsError> {
     let mut spy = Spy { done: None, survey: S::survey(plan), facts: Facts::default() };
     let mut trunk = start(plan, subject, how, &mut spy)?;
-    let mut walker = Walker { walk: Walk::default(), part };
+    let mut walker = Walker { walk: Walk::default(), part, plan, subject, how };
     let mut ops = vec![0_u64; usize::try_from(plan.nodes).unwrap_or(0) + 1];
     while trunk.is_in_safety_phase() {
         // A copy costs much more than a step.
-        let before = ops[1..].iter().any(|op| part.has(op + 1)).then(|| trunk.clone());
+        let before = ops[1..].iter().any(|op| part.has(op + 1)).then(|| Saved::of(&trunk, None));
         spy.done = None;
         trunk.step(&mut spy);
         let Some(node) = spy.done else { continue };
@@ -159,7 +160,7 @@ pub fn walk<S: System>(
         *op += 1;
         if trunk.is_in_safety_phase() {
             if let Some(before) = before.filter(|_| part.has(*op)) {
-                walker.at(node, *op, &before, &trunk);
+                walker.at(node, *op, &before, &Saved::of(&trunk, None));
             }
             walker.walk.facts = spy.facts.clone();
             told(trunk.now_ns(), &walker.walk);
@@ -176,27 +177,67 @@ pub fn walk<S: System>(
     Ok(walker.walk)
 }
 
-struct Walker {
-    walk: Walk,
-    part: Part,
+/// An earlier crash of a branch, behind so many events.
+type Crashed = (u64, Point);
+
+/// A moment of a run, from which branches begin.
+struct Saved<S: System> {
+    /// `None` if the system cannot be cloned.
+    copy: Option<Run<S>>,
+    events: u64,
+    crashed: Option<Crashed>,
 }
 
-impl Walker {
+impl<S: System> Saved<S> {
+    fn of(run: &Run<S>, crashed: Option<Crashed>) -> Self {
+        Self { copy: if S::CLONES { Some(run.clone()) } else { None }, events: run.arena().events(), crashed }
+    }
+}
+
+struct Walker<'a, S> {
+    walk: Walk,
+    part: Part,
+    plan: &'a Arc<Plan>,
+    subject: &'a S,
+    how: How,
+}
+
+impl<S: System> Walker<'_, S> {
+    /// A run at a saved moment.
+    fn branch(&self, saved: &Saved<S>) -> Run<S> {
+        if S::CLONES {
+            return saved.copy.clone().expect("it was cloned");
+        }
+        let mut run = start(self.plan, self.subject, self.how, &mut ()).expect("the trunk has the same settings");
+        let go_on = |run: &mut Run<S>, events| {
+            while run.arena().events() < events && !run.is_over() {
+                run.step(&mut ());
+            }
+        };
+        if let Some((events, Point { node, death, .. })) = saved.crashed {
+            go_on(&mut run, events);
+            run.crash(NodeId(node), death != Death::Killed, &mut ());
+            run.restart(NodeId(node), &mut ());
+        }
+        go_on(&mut run, saved.events);
+        run
+    }
+
     /// Walks the crash points of one operation.
     #[inline(never)]
-    fn at<S: System>(&mut self, node: NodeId, op: u64, before: &Run<S>, after: &Run<S>) {
+    fn at(&mut self, node: NodeId, op: u64, before: &Saved<S>, after: &Saved<S>) {
         for death in Death::ALL {
             let point = Point { node: node.0, op, death, again: None };
             if self.part.only.is_some_and(|only| (only.node, only.op, only.death) != (point.node, point.op, point.death)) {
                 continue;
             }
             let at = if death == Death::Under { before } else { after };
-            let mut branch = at.clone();
+            let mut branch = self.branch(at);
             if !branch.crash(node, death != Death::Killed, &mut ()) {
                 continue;
             }
             self.walk.points += 1;
-            let outcome = guarded(|| self.recover(branch, node, point));
+            let outcome = guarded(|| self.recover(branch, node, (at.events, point)));
             if let Err(violation) = outcome {
                 self.walk.failures.push((point, violation));
             }
@@ -204,12 +245,12 @@ impl Walker {
     }
 
     /// Starts a node that crashed, walks its recovery, and checks that the cluster recovers in the end.
-    fn recover<S: System>(&mut self, mut branch: Run<S>, node: NodeId, point: Point) -> Result<(), Box<Violation>> {
+    fn recover(&mut self, mut branch: Run<S>, node: NodeId, crashed: Crashed) -> Result<(), Box<Violation>> {
         branch.restart(node, &mut ());
         let mut spy = Done { node, done: false };
         let (mut op, mut events) = (0, 0);
         while !branch.is_running(node) {
-            let before = branch.clone();
+            let before = Saved::of(&branch, Some(crashed));
             spy.done = false;
             branch.step(&mut spy);
             events += 1;
@@ -218,7 +259,7 @@ impl Walker {
             }
             if spy.done {
                 op += 1;
-                self.in_recovery(node, op, &before, &branch, point);
+                self.in_recovery(node, op, &before, &Saved::of(&branch, Some(crashed)), crashed.1);
             }
         }
         if events > RECOVERY_EVENTS_MAX {
@@ -231,13 +272,13 @@ impl Walker {
         branch.finish(&mut ()).violation.map_or(Ok(()), Err)
     }
 
-    fn in_recovery<S: System>(&mut self, node: NodeId, op: u64, before: &Run<S>, after: &Run<S>, point: Point) {
+    fn in_recovery(&mut self, node: NodeId, op: u64, before: &Saved<S>, after: &Saved<S>, point: Point) {
         for (death, at) in [(Death::Under, before), (Death::After, after)] {
             let point = Point { again: Some((op, death)), ..point };
             if self.part.only.is_some_and(|only| only != point) {
                 continue;
             }
-            let mut branch = at.clone();
+            let mut branch = self.branch(at);
             if !branch.crash(node, true, &mut ()) {
                 continue;
             }

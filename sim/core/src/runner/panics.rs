@@ -6,6 +6,7 @@
 
 use std::io::{self, Write as _};
 use std::panic;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::thread::ThreadId;
 
@@ -18,6 +19,9 @@ pub(crate) struct Panic {
 
 /// Panics that were not taken yet, one per thread.
 static LAST: Mutex<Vec<(ThreadId, Panic)>> = Mutex::new(Vec::new());
+
+/// The number of panics on all threads. It is cheaper to read than [`LAST`].
+static COUNT: AtomicU64 = AtomicU64::new(0);
 
 #[expect(clippy::disallowed_methods, reason = "tells whose panic it was; nothing in a run sees it")]
 fn this_thread() -> ThreadId {
@@ -39,7 +43,18 @@ pub fn keep_quiet() {
         }
         last.retain(|(thread, _)| *thread != me);
         last.push((me, Panic { message: text, place }));
+        COUNT.fetch_add(1, Ordering::Relaxed);
     }));
+}
+
+/// Does some work, and then passes on any panic that the work has caught. The driver catches those of a state machine, for example.
+pub(crate) fn without_catching(work: impl FnOnce()) {
+    let before = COUNT.load(Ordering::Relaxed);
+    work();
+    let is_mine = || LAST.lock().unwrap_or_else(PoisonError::into_inner).iter().any(|(thread, _)| *thread == this_thread());
+    if COUNT.load(Ordering::Relaxed) != before && is_mine() {
+        Panic::take().raise();
+    }
 }
 
 /// The path of a source in a downloaded crate begins with that crate, so that a failure reads the same on every machine.
@@ -68,10 +83,10 @@ impl Panic {
     }
 
     /// Unwinds with this message and this place.
-    #[cfg(feature = "harness")]
     pub fn raise(self) -> ! {
         let payload = Box::new(self.message.clone());
         LAST.lock().unwrap_or_else(PoisonError::into_inner).push((this_thread(), self));
+        COUNT.fetch_add(1, Ordering::Relaxed);
         panic::resume_unwind(payload)
     }
 }

@@ -71,6 +71,10 @@ impl Judged {
 #[doc(hidden)]
 pub type Tried = BTreeMap<u32, bool>;
 
+/// For each of a user's operations, the number of its answers of each kind.
+#[doc(hidden)]
+pub type Answers = BTreeMap<String, BTreeMap<String, u64>>;
+
 /// A judged run, and the faults that were tried in it. After a panic there are none.
 #[doc(hidden)]
 #[derive(Clone)]
@@ -81,6 +85,7 @@ pub struct Ran {
     pub tried: Tried,
     /// The marks of a user's system that it has reached.
     pub own_marks: BTreeSet<String>,
+    pub answers: Answers,
 }
 
 impl Ran {
@@ -88,7 +93,7 @@ impl Ran {
     fn new(plan: Arc<Plan>, how: How, outcome: Option<Outcome>, failure: Option<(Failure, Cause)>) -> Self {
         let ((failure, cause), tape, last_events) = (failure.unzip(), Vec::new(), Vec::new());
         let judged = Judged { plan, arena: how.arena, outcome, failure, tape, tape_dropped: 0, last_events, cpu_ns_apart: 0 };
-        Self { judged, cause, tried: Tried::new(), own_marks: BTreeSet::new() }
+        Self { judged, cause, tried: Tried::new(), own_marks: BTreeSet::new(), answers: Answers::new() }
     }
 
     /// A run that has not ended.

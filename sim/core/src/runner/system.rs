@@ -70,6 +70,16 @@ pub trait AnySystem: Sync {
         Support::default()
     }
 
+    /// Returns whether a plan with the fault `Deploy` runs handles. Otherwise the faults of a deployment are left out.
+    fn has_handles(&self) -> bool {
+        false
+    }
+
+    /// Returns whether its nodes are executables.
+    fn has_programs(&self) -> bool {
+        false
+    }
+
     /// The properties that are judged in an arena, and those that cannot be judged there.
     fn properties(&self, arena: ArenaKind) -> (Vec<Property>, Vec<Property>) {
         Property::judged_by(arena.provides())
@@ -86,6 +96,11 @@ pub trait AnySystem: Sync {
         steering: Option<Steering>,
         follower: Follower,
     ) -> Result<Followed, SettingsError>;
+
+    /// Runs a plan up to the step with an event, and calls `wait` with the names and the process ids of its stopped programs.
+    fn stop_before(&self, _plan: &Arc<Plan>, _event: u64, _wait: fn(&[(String, i32)])) -> Result<(), String> {
+        Err("found a run inside of this process, expected one of programs; start this command in a debugger instead".to_owned())
+    }
 
     /// Walks the crash points of a run, as [`walk`] does.
     fn walk(&self, plan: &Arc<Plan>, how: How, part: Part, told: &mut dyn FnMut(u64, &Walk)) -> Result<Walk, SettingsError>;

@@ -119,6 +119,17 @@ pub struct Failure {
     pub evidence: Vec<String>,
 }
 
+impl Failure {
+    /// The name of what is violated, and the rest of the message. A user's own check has its name in quotes.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn headed(&self) -> (&str, &str) {
+        let own = self.message.strip_prefix("check ").filter(|rest| rest.starts_with('"'));
+        let parts = own.and_then(|own| Some(own.split_at(own.find("\": ")? + 1)));
+        parts.map_or((self.property.name(), &self.message), |(name, rest)| (name, &rest[2..]))
+    }
+}
+
 /// The result of a run, before it is compared with the expectation.
 #[derive(Clone, Copy, Debug)]
 pub enum Did<'a> {
@@ -153,7 +164,7 @@ pub fn against(expect: &Expect, did: Did<'_>) -> Option<Failure> {
 }
 
 /// As [`against`], for a run with a violation. Also returns the cause of the failure.
-pub(super) fn of_violation(expect: &Expect, Caught { violation, cause }: &Caught) -> Option<(Failure, Cause)> {
+pub(crate) fn of_violation(expect: &Expect, Caught { violation, cause }: &Caught) -> Option<(Failure, Cause)> {
     let failure = against(expect, Did::Violated(violation))?;
     let cause = match failure.property == cause.property {
         true => cause.clone(),

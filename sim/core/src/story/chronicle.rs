@@ -14,6 +14,7 @@ use crate::plan::Plan;
 use crate::plan::text::effect;
 use crate::run::record::causes::{Because, Causes};
 use crate::run::record::course::Steering;
+use crate::run::record::logs::{self, Origin};
 use crate::run::record::state_at::NodeState;
 use crate::run::text::{Clients, about};
 use crate::runner::single::{How, Probe, taken_back};
@@ -26,6 +27,9 @@ const EVENTS_MAX: usize = 120_000;
 
 /// The most characters of an event.
 const TEXT_MAX: usize = 240;
+
+/// The same for a line of a state.
+const STATE_MAX: usize = 2_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
@@ -60,7 +64,7 @@ pub enum Kind {
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct Entry {
-    /// Its number in the trace. Faults and operations have none.
+    /// Its number in the trace. Faults, operations and log lines have none.
     pub number: Option<u64>,
     pub at_ns: u64,
     /// 0 if it belongs to no node.
@@ -88,8 +92,12 @@ impl Chronicle {
     pub fn of(system: &dyn AnySystem, plan: &Arc<Plan>, how: How, until_ns: Option<u64>, with_states: bool) -> Option<Self> {
         let until_ns = system.probe(plan, how, Steering::default())?.failed_at_ns.min(until_ns.unwrap_or(u64::MAX));
         let chronicler = Chronicler { until_ns, with_states, clients: Clients::of(plan), ..Chronicler::default() };
-        let (probe, chronicler) = system.follow(plan, how, Some(Steering::default()), chronicler.into()).ok()??;
-        let Chronicler { events, skipped, before, .. } = taken_back(chronicler);
+        let (probe, Chronicler { events, skipped, before, .. }) = logs::keeping(false, || {
+            let (probe, chronicler) = system.follow(plan, how, Some(Steering::default()), chronicler.into()).ok()??;
+            let mut chronicler: Chronicler = taken_back(chronicler);
+            chronicler.add_logs();
+            Some((probe, chronicler))
+        })?;
         let from_ns = events.front().filter(|_| skipped > 0).map_or(0, |(entry, _)| entry.at_ns);
         // The rank orders entries of the same instant: a fault or a question comes before its events, and an outcome behind them.
         let mut all = Vec::from_iter(events.into_iter().map(|(entry, cause)| (1, entry, cause)));
@@ -126,7 +134,7 @@ impl Chronicle {
 #[doc(hidden)]
 pub struct Chronicler {
     until_ns: u64,
-    with_states: bool,
+    pub(crate) with_states: bool,
     clients: Clients,
     causes: Causes,
     /// Each entry with the number of its cause.
@@ -142,8 +150,19 @@ pub struct Chronicler {
     in_step: usize,
 }
 
+impl Chronicler {
+    fn add_logs(&mut self) {
+        for (Origin { node, at_ns }, line) in logs::take().into_iter().filter(|(origin, _)| origin.at_ns <= self.until_ns) {
+            let (kind, text) = (Kind::Observed(Gist::Rare), cut(&line, TEXT_MAX));
+            let entry = Entry { number: None, at_ns, node, kind, text, cause: None, state: None };
+            self.events.push_back((entry, self.inputs.get(&node).copied()));
+        }
+    }
+}
+
 impl<P: Described> Observer<P> for Chronicler {
     fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, P>) {
+        self.add_logs();
         let decision = self.causes.follow(at_ns, number, &event).map(Because::decision);
         let ([Some(mut node), other], _) = about(&event) else { return };
         if at_ns > self.until_ns {
@@ -212,7 +231,7 @@ impl<P: Described> Observer<P> for Chronicler {
             let Some((last, _)) = self.events.iter_mut().rev().take(count).find(|(entry, _)| entry.node == node) else { return };
             let lines =
                 NodeState { node, status: look.status, view: look.process.and_then(|process| process.view(None)) }.lines();
-            let state = Vec::from_iter(lines.iter().map(|line| cut(line, 2 * TEXT_MAX))).join("\n");
+            let state = Vec::from_iter(lines.iter().map(|line| cut(line, STATE_MAX))).join("\n");
             last.state = (self.states.insert(node, state.clone()).as_ref() != Some(&state)).then_some(state);
         });
     }

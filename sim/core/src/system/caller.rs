@@ -88,6 +88,11 @@ pub trait Caller<S: System>: Clone + Default {
         false
     }
 
+    /// The node that gets an attempt, and the time to wait for its answer. By default the lane looks for the leader.
+    fn route(request: &RequestOf<S>, attempt: u64, nodes: &[NodeId]) -> Option<(NodeId, u64)> {
+        None
+    }
+
     /// Returns whether an operation may be sent again although an earlier attempt may have had an effect.
     fn may_repeat(system: &S, asked: &Asked<S>) -> bool {
         true

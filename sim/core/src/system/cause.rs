@@ -37,6 +37,8 @@ pub enum Symptom {
     OtherEnd(Box<Cause>, String),
     /// A run violates nothing, but lacks the end that its file expects.
     MissingEnd(Template),
+    /// The user's check, invariant or rule of this name is broken.
+    Own(String),
     /// Any other rule is broken.
     Rule(Template),
 }
@@ -65,6 +67,7 @@ impl fmt::Display for Cause {
         match &self.symptom {
             Symptom::Unmet(demand) => f.write_str(demand.failure_name()),
             Symptom::WrongAnswer => f.write_str("no order of the operations"),
+            Symptom::Own(name) => write!(f, "{name:?}"),
             Symptom::PanicAt(place) => write!(f, "at {place}"),
             Symptom::OtherEnd(found, expected) => write!(f, "found {found}, expected {expected}"),
             Symptom::MissingEnd(template) | Symptom::Rule(template) => template.fmt(f),
@@ -74,7 +77,7 @@ impl fmt::Display for Cause {
 
 /// A violation with its cause. It is boxed, so that a check which finds nothing returns one word.
 #[derive(Clone, Debug)]
-pub(crate) struct Caught {
+pub struct Caught {
     pub violation: Box<Violation>,
     pub cause: Cause,
 }

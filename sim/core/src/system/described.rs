@@ -17,6 +17,17 @@ pub struct View {
     pub fields: serde_json::Value,
 }
 
+impl View {
+    /// Adds the text of a user's state, if there is one.
+    pub(crate) fn with_state(mut self, state: Option<String>) -> Self {
+        if let Some(state) = state {
+            self.lines.push(format!("has the state {state}"));
+            self.fields["state"] = state.into();
+        }
+        self
+    }
+}
+
 /// The fields by which an answer names its question.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Question {

@@ -2,9 +2,9 @@
 //!
 //! A run owns the arena, the faults, the clients and the phases. A [`System`] supplies its processes, the protocol of its clients
 //! ([`Caller`]), an observer with its checks ([`Judging`], [`Check`]), and the words for its events ([`Described`]). A run calls
-//! the system's [`Hooks`] at fixed points. They see a [`Context`](crate::run::context::Context), and never the run or its arena.
+//! the system's [`Hooks`] at fixed points. They see a [`Context`], and never the run or its arena.
 //!
-//! The traits are public only because public functions name them. No other crate can implement them, so they may change.
+//! The traits are public only because public functions name them. `squall-sim` does not export them, so they may change.
 //! Not here: the systems themselves ([`crate::systems`]), and the trait object that campaigns use ([`crate::runner::system`]).
 
 mod caller;
@@ -32,10 +32,13 @@ pub use self::survey::{Facts, Survey};
 pub use self::template::Template;
 use crate::arena::{Arena, ArenaKind, DriverLimits, Watch};
 use crate::plan::Plan;
-use crate::run::clients::all::Clients;
+use crate::run::clients::Totals;
+pub use crate::run::clients::all::Clients;
+pub use crate::run::context::Context;
 use crate::run::options::How;
+use crate::run::record::course::Called;
 use crate::run::settings::SettingsError;
-use crate::run::sight::Sight;
+pub use crate::run::sight::Sight;
 use crate::scenario::Capability;
 use crate::world::{Observer, Settings, World};
 
@@ -94,18 +97,23 @@ impl Abilities {
 /// The parts of a run that its system supplies.
 pub struct Setup<S: System> {
     /// The plan, without the conditions that the system cannot meet.
-    pub(crate) plan: Arc<Plan>,
-    pub(crate) hooks: S::Hooks,
-    pub(crate) judge: fn(&S::Hooks, &Plan, Watch) -> S::Judge,
-    pub(crate) nodes: Vec<(NodeId, <S::Process as Process>::Config)>,
-    pub(crate) settings: Settings,
-    pub(crate) driver: Option<DriverLimits>,
+    pub plan: Arc<Plan>,
+    /// Its own part of the run.
+    pub hooks: S::Hooks,
+    /// Makes the run's observer.
+    pub judge: fn(&S::Hooks, &Plan, Watch) -> S::Judge,
+    /// The settings of each node.
+    pub nodes: Vec<(NodeId, <S::Process as Process>::Config)>,
+    /// Those of the world.
+    pub settings: Settings,
+    /// Those of the driver, if the arena has one.
+    pub driver: Option<DriverLimits>,
     /// The ids of the clients that use the arena's client of the whole cluster.
-    pub(crate) cluster_clients: Vec<u64>,
+    pub cluster_clients: Vec<u64>,
     /// The faults that the system cannot meet.
-    pub(crate) cannot: Vec<Capability>,
+    pub cannot: Vec<Capability>,
     /// The settings of the plan that have no effect.
-    pub(crate) ignored: Vec<&'static str>,
+    pub ignored: Vec<&'static str>,
 }
 
 /// A system under test. Every [`Subject`](crate::run::subject::Subject) is one.
@@ -122,6 +130,20 @@ pub trait System: Clone + Send + 'static {
     type Judge: Judging<Self::Process>;
     /// Its own part of a run.
     type Hooks: Hooks<Self>;
+
+    /// True if one more node follows those of the plan. It hosts clients, and no fault targets it.
+    const HAS_OUTSIDE: bool = false;
+
+    /// False if a process cannot be cloned. A branch of a run then repeats its past.
+    const CLONES: bool = true;
+    /// True if a clock jump moves only the wall clock, which the system keeps itself.
+    const HAS_WALL_CLOCK: bool = false;
+
+    /// A copy for one run. It shares no state with other runs.
+    #[must_use]
+    fn for_run(&self, plan: &Plan) -> Self {
+        self.clone()
+    }
 
     /// Prepares a run.
     ///
@@ -150,6 +172,16 @@ pub trait System: Clone + Send + 'static {
 
     /// The clients' history as text. `None` if there is no format for it.
     fn history_text(&self, judge: &Self::Judge, clients: &Clients<Self>) -> Option<String>;
+
+    /// The operations of clients that are a part of the system, in the order of their ends.
+    fn own_operations(judge: &Self::Judge) -> Vec<Called> {
+        Vec::new()
+    }
+
+    /// The totals of all clients.
+    fn totals(judge: &Self::Judge, clients: &Clients<Self>) -> Totals {
+        *clients.totals()
+    }
 
     /// Collects facts for a walk over crash points.
     fn survey(plan: &Plan) -> Survey<Self::Process> {

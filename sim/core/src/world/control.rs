@@ -18,6 +18,7 @@ use crate::disk::{Disk, DiskFault, DiskWeather, FaultOutcome};
 use crate::entropy::v1::{between, mix};
 use crate::events::What;
 use crate::network::{Link, LinkWeather, Passage};
+use crate::run::record::logs::Origin;
 
 /// The range of a boot's first clock time. It is drawn per boot, so that a time of one boot has no meaning in another.
 pub(crate) const CLOCK_ORIGIN_NS: (u64, u64) = (1_000_000_000, 1 << 44);
@@ -31,7 +32,9 @@ impl<P: Process> World<P> {
         let boot = self.next_boot(at);
         self.trace.emit_slowly(self.now_ns, observer, WorldEvent::Booted { node, boot });
         let config = self.nodes[at].config.clone();
+        let origin = Origin { node: node.0, at_ns: self.now_ns }.enter();
         self.nodes[at].process = Some(P::boot(config, boot, &mut self.effects));
+        drop(origin);
         self.carry_out(at, observer);
         self.arm(at);
         true
@@ -311,6 +314,13 @@ impl<P: Process> World<P> {
         self.nodes[at].timer = None;
         if !self.nodes[at].paused {
             self.arm(at);
+        }
+    }
+
+    /// Sends a message for a node without its process, as the kernel of a machine does.
+    pub(crate) fn send_for(&mut self, from: NodeId, to: NodeId, message: P::Message, observer: &mut impl Observer<P>) {
+        if let Some(at) = self.position(from) {
+            self.send(at, to, message, observer);
         }
     }
 

@@ -16,6 +16,7 @@ use super::{Field, World};
 use crate::entropy::v1::mix;
 use crate::events::What;
 use crate::network::{Fate, Passage};
+use crate::run::record::logs::Origin;
 
 impl<P: Process> World<P> {
     /// Hands an input to a process and carries out the resulting effects. The node must be up.
@@ -24,6 +25,7 @@ impl<P: Process> World<P> {
         let node = &mut self.nodes[at];
         let now = node.clock.local(self.now_ns);
         if let Some(process) = &mut node.process {
+            let _origin = Origin { node: node.id.0, at_ns: self.now_ns }.enter();
             process.handle(now, input, &mut self.effects);
         }
         self.carry_out(at, observer);
@@ -53,7 +55,7 @@ impl<P: Process> World<P> {
         self.effects = effects;
     }
 
-    fn send(&mut self, from: usize, to: NodeId, message: P::Message, observer: &mut impl Observer<P>) {
+    pub(super) fn send(&mut self, from: usize, to: NodeId, message: P::Message, observer: &mut impl Observer<P>) {
         self.counters.messages += 1;
         let from_id = self.nodes[from].id;
         let Some(receiver) = self.position(to) else {

@@ -43,6 +43,11 @@ impl Fold {
         mixed ^ (mixed >> 29)
     }
 
+    #[inline(never)] // So a crate without optimisation calls the optimised loop.
+    fn blocks(&mut self, blocks: &[[u8; 64]]) {
+        blocks.iter().for_each(|block| self.block(block));
+    }
+
     /// Folds a block by four independent products, which the processor computes in parallel.
     #[inline]
     fn block(&mut self, block: &[u8; 64]) {
@@ -103,7 +108,7 @@ impl Sink for Fold {
             return;
         }
         let (blocks, rest) = value.as_chunks();
-        blocks.iter().for_each(|block| self.block(block));
+        self.blocks(blocks);
         if !rest.is_empty() {
             self.block(last); // Overlaps the previous block, because padding would need a function call.
         }

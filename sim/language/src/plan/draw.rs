@@ -14,7 +14,7 @@ use crate::scenario::check::PRIORITY_MAX;
 use crate::scenario::engine::Pick;
 use crate::scenario::fault::Fields;
 use crate::scenario::range::Bound;
-use crate::scenario::{self, Cut, Event, Family, MessageKind, Nanos, Range, Scenario, Target, What, Whose};
+use crate::scenario::{self, Cut, Event, Family, Join, MessageKind, Nanos, Range, Scenario, Target, What, Whose};
 
 impl Plan {
     /// Draws everything that a seed decides before the run.
@@ -193,7 +193,7 @@ pub fn stems(faults: &[scenario::Fault]) -> Vec<String> {
     let mut counts: BTreeMap<String, u64> = BTreeMap::new();
     let stem = |fault: &scenario::Fault| {
         let mut fold = Fold::new();
-        fold.bytes(ron::to_string(fault).unwrap_or_default().as_bytes());
+        fold.bytes(ron::to_string(fault as &dyn crate::erased::Serialize).unwrap_or_default().as_bytes());
         let name = format!("{}-{:04x}", fault.what.kind(), fold.value() & 0xffff);
         let count = counts.entry(name.clone()).or_default();
         *count += 1;
@@ -222,10 +222,10 @@ impl Occurrences<'_> {
             scenario::When::Between(low, high) => self.timed(Range { low: *low, high: *high }, faults),
             scenario::When::On { event: Event::Anything, who, nth, after, plus, times } => {
                 for n in 1..=*times {
-                    let event = one_of(&Event::ALL, &mut self.stream);
+                    let (event, who) = one_of(&scenario::vocabulary::events(who), &mut self.stream);
                     let nth = self.sampler.pick(&mut self.stream, *nth) * self.stream.between(1, event.commonness());
                     let plus = self.sampler.pick(&mut self.stream, *plus);
-                    self.push(n, When::On { event, who: who.clone(), nth, after: *after, plus }, Nanos(0), faults);
+                    self.push(n, When::On { event, who, nth, after: *after, plus }, Nanos(0), faults);
                 }
             }
             scenario::When::On { event, who, nth, after, plus, times } => {
@@ -314,10 +314,16 @@ impl Fields for Occurrences<'_> {
         *spread = self.sampler.narrow(&mut self.stream, *spread);
     }
 
+    fn ways(&mut self, _: &'static str, ways: &mut Vec<Join>) {
+        if ways.len() > 1 {
+            *ways = vec![one_of(ways, &mut self.stream)];
+        }
+    }
+
     fn messages(&mut self, _: &'static str, kinds: &mut Vec<MessageKind>) {
         if kinds.is_empty() {
             let mut left: Vec<MessageKind> = MessageKind::all().collect();
-            for _ in 0..self.stream.between(1, 2) {
+            for _ in 0..self.stream.between(1, 2).min(left.len() as u64) {
                 let place = self.stream.below(left.len() as u64);
                 kinds.push(left.remove(usize::try_from(place).unwrap_or_default()));
             }

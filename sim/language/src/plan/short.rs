@@ -25,7 +25,7 @@ pub static CALM_ENGINE: LazyLock<Engine> = LazyLock::new(|| {
             sessions_max: 4096, session_answers_max: 128, log_cache_bytes_max: 67108864,
         ),
     )"#;
-    ron::from_str(text).expect("a later setting has a default")
+    scenario::error::parse_own("", text, "").expect("a later setting has a default")
 });
 
 #[doc(hidden)]

@@ -7,7 +7,8 @@ use std::fmt::Write as _;
 use serde::Serialize;
 
 use super::{Client, Expected, Op, Operation, Plan, Value, written};
-use crate::scenario::error::parse_ron;
+use crate::erased;
+use crate::scenario::error::parse_own;
 use crate::scenario::{Nanos, ScenarioError, What};
 
 impl Plan {
@@ -47,7 +48,7 @@ impl Plan {
     /// # Errors
     /// The first error or inconsistency, with its position.
     pub fn from_ron(file: &str, text: &str) -> Result<Self, ScenarioError> {
-        let plan: Self = parse_ron(file, text, "a plan")?;
+        let plan: Self = parse_own(file, text, "a plan")?;
         plan.validate().map_err(|invalid| ScenarioError::locate(file, text, &invalid))?;
         Ok(plan)
     }
@@ -107,7 +108,7 @@ impl Plan {
 pub fn line<T: Serialize>(value: &T) -> String {
     // Serializing to a string fails only for types that RON cannot write, and a plan has none.
     let config = ron::ser::PrettyConfig::new().depth_limit(0).new_line("\n").escape_strings(true);
-    ron::ser::to_string_pretty(value, config).unwrap_or_default()
+    ron::ser::to_string_pretty(value as &dyn erased::Serialize, config).unwrap_or_default()
 }
 
 #[doc(hidden)]

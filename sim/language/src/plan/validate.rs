@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use super::{Client, Ends, Fault, Op, Pace, Plan, Value, When};
 use crate::scenario::check::{self, Cluster, MILLION, OFFSET_MAX, SAFETY_MAX};
+use crate::scenario::fault::deployment::{self, Timed};
 use crate::scenario::path::Problems;
 use crate::scenario::validate::{CLIENT_OPERATIONS_MAX, GROUP_CLIENTS_MAX, GROUPS_MAX, WINDOW_MAX, WRITTEN_BYTES_MAX};
 use crate::scenario::{Event, Invalid, Nanos, Path, Range, Whose};
@@ -27,6 +28,12 @@ impl Plan {
             problems.require(names.insert(&fault.id), &id, found, "a name of its own for each fault");
             self.fault(&mut problems, n, fault);
         }
+        let timed = self.faults.iter().map(|fault| Timed {
+            what: &fault.what,
+            is_first: fault.when == When::At(Nanos(0)),
+            is_permanent: fault.ends == Ends::Never,
+        });
+        deployment::check(&mut problems, &Vec::from_iter(timed));
         check_clients(&mut problems, &Path::new().field("clients"), &self.clients, self.engine.limits.command_bytes_max);
         problems.first()
     }
@@ -111,7 +118,8 @@ impl Plan {
                 p.require(*event != Event::Anything, &path.field("event"), "Anything", expected);
                 let expected = format!("a time before the end of the safety phase, {}", self.safety);
                 p.require(*after < self.safety, &path.field("after"), after, expected);
-                cluster.counted(p, &path.field("who"), who);
+                let (who, at) = crate::scenario::vocabulary::check_trigger(p, path, *event, who);
+                cluster.counted(p, &at, who);
                 check::range(p, &path.field("nth"), Range::fixed(*nth), 1, u64::MAX);
                 check::range(p, &path.field("plus"), Range::fixed(*plus), Nanos(0), self.safety);
                 *after

@@ -66,6 +66,7 @@ capabilities! {
     Snapshot = "snapshot": "An operator who tells nodes to take a snapshot.",
     Slip = "slip": "A node that starts with another folder or other settings than it had.",
     QuietHealing = "quiet_healing": "Clients that leave when the faults end.",
+    Deployment = "deployment": "Machines that run handles, and their operator.",
 }
 
 impl Scenario {
@@ -75,7 +76,14 @@ impl Scenario {
         self.asks_where(&[])
     }
 
-    /// The same in an arena that lacks some capabilities. Faults whose trigger is impossible there use none.
+    /// Returns whether it has the fault `Deploy`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_handles(&self) -> bool {
+        self.faults.iter().any(|fault| fault.what.is_of_deployment())
+    }
+
+    /// As [`Self::asks_for`], in an arena that lacks some capabilities. Faults whose trigger is impossible there use none.
     #[must_use]
     pub fn asks_where(&self, cannot: &[Capability]) -> BTreeSet<Capability> {
         let network = &self.network;

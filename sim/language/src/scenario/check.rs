@@ -3,7 +3,7 @@
 //! Not here: rules for scenarios only ([`super::validate`]) and for plans only ([`crate::plan::validate`]).
 
 use super::engine::{Engine, Limits};
-use super::fault::{Cut, Fields, MessageKind, OpKind, Target, What};
+use super::fault::{Cut, Fields, Join, MessageKind, OpKind, Target, What};
 use super::nanos::Nanos;
 use super::path::{Path, Problems};
 use super::range::{Bound, Range};
@@ -229,6 +229,10 @@ impl Cluster {
                 let holds = !self.met && place != TargetPlace::Counted;
                 problems.require(holds, path, "Spare", "another target, or the trigger `At` or `Between`");
             }
+            Target::With(name, _) => {
+                let expected = "the inner target itself: only the events `Sent`, `Received` and `Mark` have names";
+                problems.require(false, path, format!("With({name:?}, ..)"), expected);
+            }
             Target::Each(items) => self.list(problems, path, items, place),
             Target::Leader | Target::Candidate | Target::Follower => {}
         }
@@ -307,6 +311,11 @@ impl Fields for Checked<'_> {
         }
         let holds = !self.cluster.drawn || !kinds.is_empty();
         self.problems.require(holds, &at, "no kinds", "some of them: in a plan they have been drawn");
+    }
+
+    fn ways(&mut self, name: &'static str, ways: &mut Vec<Join>) {
+        let holds = !self.cluster.drawn || ways.len() <= 1;
+        self.problems.require(holds, &self.path.field(name), "several ways", "one of them: in a plan it has been drawn");
     }
 
     fn order(&mut self, name: &'static str, order: &mut What) {

@@ -15,6 +15,7 @@ use super::error::{ScenarioError, without_bom};
 use super::nanos::Nanos;
 use super::text::{Kind, Text, Token, blank};
 use super::{general, lists};
+use crate::erased::Erased;
 
 /// The name of a set in files.
 const NAME: &str = "OneOf";
@@ -172,7 +173,7 @@ impl Choices {
             let picked = parsed(&picked)?;
             let read = parsed(&self.with_ranges("").ok()?)?;
             let now = serde_json::to_value(scenario).ok()?;
-            serde_json::from_value(changed(now, &read, &picked)).ok()
+            serde_json::from_value(changed(now, &read, &picked)).ok().map(|Erased(scenario)| scenario)
         };
         settled().expect("every value of every set was tried when the file was read")
     }
@@ -237,11 +238,14 @@ fn changed(now: Value, before: &Value, after: &Value) -> Value {
     match (now, before, after) {
         (Value::Object(now), Value::Object(before), Value::Object(after)) => {
             let each = |(name, value)| {
-                let both = before.get(&name).zip(after.get(&name));
-                let value = if let Some((before, after)) = both { changed(value, before, after) } else { value };
-                (name, value)
+                match (before.get(&name), after.get(&name)) {
+                    (Some(before), Some(after)) => Some((name, changed(value, before, after))),
+                    // The picked value is the default, which is not written.
+                    (Some(before), None) if *before == value => None,
+                    _ => Some((name, value)),
+                }
             };
-            now.into_iter().map(each).collect()
+            now.into_iter().filter_map(each).collect()
         }
         (Value::Array(now), Value::Array(before), Value::Array(after)) if before.len() == after.len() => {
             let is_whole = now.len() == before.len();

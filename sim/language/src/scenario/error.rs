@@ -12,6 +12,7 @@ use squall_checkers::printable::printable;
 use super::path::Invalid;
 use super::text::{Kind, Place, Text, Token};
 use super::{hints, words};
+use crate::erased::Erased;
 
 /// An error in a file that a person wrote or edited.
 ///
@@ -165,6 +166,12 @@ pub fn parse_ron<T: DeserializeOwned>(file: &str, text: &str, what: &str) -> Res
         }
         reword(file, &scanned, &error, what)
     })
+}
+
+/// Like [`parse_ron`], with less code for one of the simulator's own types.
+#[doc(hidden)]
+pub fn parse_own<T: DeserializeOwned>(file: &str, text: &str, what: &str) -> Result<T, ScenarioError> {
+    parse_ron(file, text, what).map(|Erased(value)| value)
 }
 
 /// An error of ron in our words, with its byte offset.

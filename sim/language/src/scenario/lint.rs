@@ -16,6 +16,7 @@ use super::path::{Invalid, Path};
 use super::schema::{Expect, Kv, Load, Scenario};
 use super::text::Text;
 use super::validate;
+use crate::extras::ScenarioExtras;
 
 /// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,6 +69,13 @@ const BEFORE_FAULTS: Nanos = Nanos::ms(500);
 /// ```
 #[must_use]
 pub fn lint(file: &str, text: &str) -> Vec<Finding> {
+    lint_with(file, text, &ScenarioExtras::default())
+}
+
+/// As [`lint`], for a text from which its system has taken these settings.
+#[doc(hidden)]
+#[must_use]
+pub fn lint_with(file: &str, text: &str, extras: &ScenarioExtras) -> Vec<Finding> {
     let (scenario, text) = match choices::read(file, text) {
         Ok(read) => read,
         Err(error) => return vec![Finding { severity: Severity::Error, error }],
@@ -81,7 +89,9 @@ pub fn lint(file: &str, text: &str) -> Vec<Finding> {
         findings.push(Finding { severity: Severity::Error, error });
     }
     let advice = Advice { scenario: &scenario };
-    findings.extend(located(Severity::Error, file, text, &advice.errors()));
+    if extras.marks.is_empty() {
+        findings.extend(located(Severity::Error, file, text, &advice.errors()));
+    }
     findings.extend(located(Severity::Warning, file, text, &advice.warnings()));
     findings
 }
@@ -154,6 +164,8 @@ impl Advice<'_> {
 
     fn about_faults(&self) -> Vec<Invalid> {
         let mut warnings = Vec::new();
+        // The first start of a deployment is worth disturbing.
+        let is_deployed = self.scenario.faults.iter().any(|fault| fault.what.is_of_deployment());
         let loses_power =
             self.scenario.faults.iter().any(|fault| {
                 matches!(fault.what, What::PowerLoss(_) | What::WipeDisk(_) | What::LoseTail(_) | What::Anything(_))
@@ -168,7 +180,7 @@ impl Advice<'_> {
                 When::At(at) | When::Between(at, _) => at,
                 When::On { .. } | When::DiskOp { .. } => continue,
             };
-            if start < BEFORE_FAULTS {
+            if start < BEFORE_FAULTS && !is_deployed {
                 let expected = format!("{BEFORE_FAULTS} at least: before, the cluster has no leader yet and clients no answers");
                 warnings.push(invalid(path.field("when").item(0), &start.to_string(), &expected));
             }

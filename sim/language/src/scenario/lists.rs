@@ -5,7 +5,7 @@
 
 use serde::de::DeserializeOwned;
 
-use super::error::{ScenarioError, parse_ron};
+use super::error::{ScenarioError, parse_own};
 use super::hints::TARGETED;
 use super::text::{Place, Text};
 
@@ -20,12 +20,12 @@ pub(super) fn parse<T: DeserializeOwned>(file: &str, text: &str) -> Result<T, Sc
     for (offset, inserted) in insertions.iter().rev() {
         long.insert_str(*offset, inserted);
     }
-    parse_ron(file, &long, "a scenario").or_else(|error| {
+    parse_own(file, &long, "a scenario").or_else(|error| {
         let mut offset = Text::new(&long).offset(Place { line: error.line, column: error.column });
         for (at, inserted) in &insertions {
             if (*at..at + inserted.len()).contains(&offset) {
                 // This field takes no list, and the error about the list itself says so.
-                return parse_ron(file, text, "a scenario");
+                return parse_own(file, text, "a scenario");
             }
             if *at < offset {
                 offset -= inserted.len();

@@ -151,6 +151,20 @@ marks! {
     FirstMembersEdited = "first_members_edited":
         "A node started with settings that name other first members.",
     Drilled = "drilled": "A copy of a node's core was drilled. In `never`, this mark turns these drills off.",
+    ClusterFounded = "cluster_founded": "A handle with an empty folder founded a cluster.",
+    MemberJoined = "member_joined": "A handle with an empty folder joined a cluster.",
+    JoinTimedOut = "join_timed_out": "A start failed because the node had not joined in time.",
+    PlaceTaken = "place_taken": "A joining node took the place of a silent voter.",
+    RemovedMemberStopped = "removed_member_stopped": "A handle ended or refused to start because its member was removed.",
+    MemberShutDown = "member_shut_down": "A handle completed its shutdown.",
+    AddressChanged = "address_changed": "The log got a new address for a member.",
+    UpgradeCompleted = "upgrade_completed": "All machines ran the new version after the old one.",
+    RolledBack = "rolled_back": "A machine ran the old version after the new one.",
+    BackupRestored = "backup_restored": "A handle started in a restored folder.",
+    ClusterRevived = "cluster_revived": "A handle started in a revived folder.",
+    ProblemNamed = "problem_named": "A handle's status still named a problem when the time for that was over.",
+    RivalRefused = "rival_refused":
+        "A handle halted or refused to start because of a copy of its folder, or another cluster.",
 }
 
 impl Mark {
@@ -202,6 +216,19 @@ impl Mark {
                     Capability::Kill,
                 ]
             }
+            Self::ClusterFounded
+            | Self::MemberJoined
+            | Self::JoinTimedOut
+            | Self::PlaceTaken
+            | Self::RemovedMemberStopped
+            | Self::MemberShutDown
+            | Self::AddressChanged
+            | Self::UpgradeCompleted
+            | Self::RolledBack
+            | Self::BackupRestored
+            | Self::ClusterRevived
+            | Self::ProblemNamed
+            | Self::RivalRefused => &[Capability::Deployment],
             Self::FsyncLied => &[Capability::LyingFsync],
             Self::PromiseBroken => &[Capability::LyingFsync, Capability::DiskErrors, Capability::Misdirection],
             Self::DamageMended

@@ -25,6 +25,8 @@ pub mod template;
 #[doc(hidden)]
 pub mod text;
 pub mod validate;
+#[doc(hidden)]
+pub mod vocabulary;
 mod words;
 
 #[expect(deprecated, reason = "they stay for those who use them")]
@@ -32,7 +34,7 @@ pub use crate::deprecated::{Means, means};
 pub use capability::Capability;
 pub use choices::Choices;
 pub use error::ScenarioError;
-pub use fault::{Cut, DiskFailure, Event, Family, MessageKind, Mishap, OpKind, Quiet, Target, What, When};
+pub use fault::{Cut, Defect, DiskFailure, Event, Family, Join, MessageKind, Mishap, OpKind, Quiet, Target, What, When};
 pub use general::GENERAL;
 pub use marks::Mark;
 pub use nanos::Nanos;

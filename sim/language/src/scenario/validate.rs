@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use super::check::{self, Cluster, MILLION, NODES_MAX, OFFSET_MAX, SAFETY_MAX};
+use super::fault::deployment::{self, Timed};
 use super::fault::{Target, When};
 use super::nanos::Nanos;
 use super::path::{Path, Problems};
@@ -49,6 +50,12 @@ pub(crate) fn problems(scenario: &Scenario) -> Problems {
             FaultRules { scenario, path: root.field("faults").item(n), fault }.check(p);
         }
     }
+    let timed = scenario.faults.iter().map(|fault| Timed {
+        what: &fault.what,
+        is_first: fault.when == When::At(Nanos(0)) && fault.every.is_none() && fault.chance_ppm.is_none(),
+        is_permanent: fault.permanent,
+    });
+    deployment::check(p, &Vec::from_iter(timed));
     names(p, scenario);
     expect(p, &root.field("expect"), &scenario.expect);
     marks(p, scenario);
@@ -245,9 +252,10 @@ impl FaultRules<'_> {
                 self.within(p, &path.item(0), *low);
                 self.within(p, &path.item(1), *high);
             }
-            When::On { event: _, who, nth, after, plus, times } => {
+            When::On { event, who, nth, after, plus, times } => {
                 self.within(p, &path.field("after"), *after);
-                cluster.counted(p, &path.field("who"), who);
+                let (who, at) = super::vocabulary::check_trigger(p, &path, *event, who);
+                cluster.counted(p, &at, who);
                 check::range(p, &path.field("nth"), *nth, 1, 1_000_000_000);
                 check::range(p, &path.field("plus"), *plus, Nanos(0), self.scenario.safety);
                 check::range(p, &path.field("times"), super::Range::fixed(*times), 1, OCCURRENCES_MAX);
@@ -295,7 +303,12 @@ impl FaultRules<'_> {
         self.permanent(p);
         if fault.what.is_instant() {
             p.require(fault.until.is_none(), &until, "an end of what is over at once", "no `until`");
-            p.require(fault.lasts.is_none(), &lasts, "an end of what is over at once", "no `lasts`");
+            let expected = if matches!(fault.what, super::What::Restart(_)) {
+                "`Kill(..)` for a node that stays down, or no `lasts`"
+            } else {
+                "no `lasts`"
+            };
+            p.require(fault.lasts.is_none(), &lasts, "an end of what is over at once", expected);
             return;
         }
         p.require(fault.until.is_none() || fault.lasts.is_none(), &lasts, "beside `until`", "one of the two");

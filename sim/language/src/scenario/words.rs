@@ -20,7 +20,6 @@ const WORDS: &[Word] = &[
         "`Kill(..)` for the process or `PowerLoss(..)` for its machine, started again when `lasts` is over",
         &[
             "crash",
-            "restart",
             "reboot",
             "stop",
             "start",

@@ -15,7 +15,7 @@ use crate::arena::kind::Arenas;
 use crate::campaign::exploration::{Exploration, Explored};
 use crate::campaign::pairs::Pairs;
 use crate::cli::output::PanicJson;
-use crate::scenario::error::{parse_ron, read_file};
+use crate::scenario::error::{parse_own, read_file};
 use crate::scenario::{Invalid, Path as FieldPath, ScenarioError};
 use crate::seeds::FINGERPRINT;
 use crate::seeds::folder::write_whole;
@@ -108,7 +108,7 @@ impl HuntState {
     pub fn write(&self, path: &Path) -> io::Result<()> {
         // The scenarios and the causes have a line each.
         let config = PrettyConfig::new().depth_limit(3).new_line("\n").escape_strings(true);
-        let text = to_string_pretty(self, config).map_err(io::Error::other)?;
+        let text = to_string_pretty(self as &dyn squall_language::erased::Serialize, config).map_err(io::Error::other)?;
         let name = path.file_name().ok_or(ErrorKind::InvalidFilename)?.to_string_lossy();
         let folder = path.parent().unwrap_or(Path::new(""));
         if !folder.as_os_str().is_empty() {
@@ -133,7 +133,7 @@ impl StateFile {
     pub fn read(path: &Path) -> Result<Self, ScenarioError> {
         let (file, text) = (path.display().to_string(), read_file(path)?);
         check_format(&file, &text, FORMAT, "this hunt")?;
-        let state: HuntState = parse_ron(&file, &text, "the state of a hunt")?;
+        let state: HuntState = parse_own(&file, &text, "the state of a hunt")?;
         let read = Self { file, text, state };
         if Arenas::from_name(&read.state.arena).is_none() {
             let all = ArenaKind::ALL.map(Arenas::One).into_iter().chain([Arenas::Both]);

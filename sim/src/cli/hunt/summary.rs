@@ -149,7 +149,10 @@ impl HuntSummary {
         }
         let _ = writeln!(out, "{:<width$}  {runs:>9}  {failed:>9}  {features:>9}", "all");
         let _ = writeln!(out, "{marks} marks were reached, in {} CPU", crate::cli::brief::times(&Seconds(*cpu_ns).to_string()));
-        out += &self.describe_pairs();
+        // The pairs are those of the engine's features.
+        if !crate::cli::program::program().system.has_programs() {
+            out += &self.describe_pairs();
+        }
         for (name, HuntedScenario { runs, missing, .. }) in names.iter().zip(&self.results) {
             missing.iter().for_each(|mark| _ = writeln!(out, "{name}: found no {mark} in {runs} runs, expected it sometimes"));
         }

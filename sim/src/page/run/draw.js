@@ -54,7 +54,7 @@ function draw(run, view) {
   };
 
   const clientTop = (id) => TOP + run.nodes * lane + run.clients.indexOf(id) * client;
-  for (let node = 1; node <= run.nodes; node++) text(`n${node}`, 16, y(node), ink);
+  for (let node = 1; node <= run.nodes; node++) text(node > run.machines ? "out" : `n${node}`, 16, y(node), ink);
   if (client > 10) run.clients.forEach((id) => text(`c${id}`, 16, clientTop(id) + client / 2, faint));
   if (curve) text("chance", 16, height - curve / 2, faint);
   pen.rect(LEFT, 0, width, height);
@@ -72,7 +72,7 @@ function draw(run, view) {
   }));
   run.roles.forEach((roles, node) => node && roles.forEach(({ at, role, term }, n) => {
     const colour = role === "down" ? grid : termColour(term, { leader: 0.85, follower: 0.2 }[role] ?? 0.5);
-    const labels = role === "down" ? [role] : [`${role}, term ${term}`, `${role[0].toUpperCase()}${term}`];
+    const labels = role === "down" ? [node > run.machines ? "the outside" : run.nodes > run.machines ? "down or starting" : role] : [`${role}, term ${term}`, `${role[0].toUpperCase()}${term}`];
     band(at, roles[n + 1]?.at ?? end, y(node) - 9, 18, colour, labels);
   }));
   for (const it of run.operations) {

@@ -26,7 +26,8 @@ pub(crate) fn html(
     ends_early: bool,
 ) -> io::Result<String> {
     let (Chronicle { entries, skipped, before, probe }, course) = (chronicle, &chronicle.probe.course);
-    let verdict = probe.failure.as_ref().map_or_else(|| "pass".to_owned(), |failure| format!("{} is violated", failure.property));
+    let verdict =
+        probe.failure.as_ref().map_or_else(|| "pass".to_owned(), |failure| format!("{} is violated", failure.headed().0));
     let title = format!("{} seed {}: {verdict}", cut(&plan.scenario, 100), plan.seed);
     let event = |it: &Entry| json!([it.at_ns / 1_000, it.number, it.node, kind(it.kind), it.cause, it.text, it.state]);
     let fault = |it: &Struck| json!([it.at_ns / 1_000, it.ends_ns / 1_000, it.nodes, plan.faults[it.fault].what.kind()]);
@@ -43,7 +44,8 @@ pub(crate) fn html(
     let data = json!({
         "title": title,
         "message": Vec::from_iter(probe.failure.iter().flat_map(|failure| failure.message.lines()).map(|line| cut(line, 600))),
-        "nodes": plan.nodes,
+        "nodes": entries.iter().map(|it| if let Kind::Sent { to, .. } = it.kind { to.max(it.node) } else { it.node }).fold(plan.nodes, u64::max),
+        "machines": plan.nodes,
         "skipped": skipped,
         "before": Vec::from_iter(before.iter().map(|(node, what)| (node, kind(*what)))),
         "events": Vec::from_iter(entries.iter().map(event)),

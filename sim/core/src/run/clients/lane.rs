@@ -150,7 +150,6 @@ impl<S: System> Lane<S> {
         matches!(self.state, State::Asking(_))
     }
 
-    #[cfg(feature = "harness")]
     pub(super) const fn is_finished(&self) -> bool {
         matches!(self.state, State::Finished)
     }
@@ -329,10 +328,12 @@ impl<S: System> Lane<S> {
         // Each attempt goes to another node.
         let any = || usize::try_from(self.handle / u64::from(shared.lanes)).map_or(0, |turn| turn % context.nodes.len().max(1));
         let other = S::Caller::suits_any_node(&request).then(|| context.nodes.get(any()).copied());
-        let to = other.flatten().unwrap_or(shared.believed_leader);
+        let attempt = self.attempts().map_or(0, |attempts| (self.handle - attempts.first_handle) / u64::from(shared.lanes));
+        let (to, wait_ns) = S::Caller::route(&request, attempt, context.nodes).unwrap_or_else(|| {
+            (other.flatten().unwrap_or(shared.believed_leader), shared.mine().timeout.0.saturating_mul(1 << doublings))
+        });
         shared.caller.sent(Some(to), &request);
         context.wishes.push(ClientAction::Send { to, handle: self.handle, request });
-        let wait_ns = shared.mine().timeout.0.saturating_mul(1 << doublings);
         self.overdue_ns = context.now_ns.saturating_add(wait_ns);
         self.forget_wake(shared);
         self.remind(shared, context);

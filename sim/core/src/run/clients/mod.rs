@@ -193,7 +193,6 @@ impl<S: System> Client<S> {
     }
 
     /// Returns whether the client has begun all its operations, or was told to stop.
-    #[cfg(feature = "harness")]
     pub(crate) fn is_finished(&self) -> bool {
         self.lanes.iter().all(Lane::is_finished)
     }

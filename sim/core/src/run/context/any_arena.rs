@@ -38,6 +38,7 @@ pub(super) trait AnyArena<P: Process, J>: Nodes<P> {
     fn break_before_disk_op(&mut self, node: NodeId, nth: Option<u64>);
     fn request(&mut self, client: ClientId, handle: RequestHandle, to: NodeId, request: P::Request, both: &mut Both<'_, P, J>);
     fn wake_at(&mut self, at_ns: u64, token: u64, both: &mut Both<'_, P, J>);
+    fn send_for(&mut self, from: NodeId, to: NodeId, message: P::Message, both: &mut Both<'_, P, J>);
     fn came_to_rest(&mut self);
 }
 
@@ -115,6 +116,10 @@ impl<P: Process, J: Observer<P>, A: Arena<P>> AnyArena<P, J> for A {
 
     fn wake_at(&mut self, at_ns: u64, token: u64, both: &mut Both<'_, P, J>) {
         Arena::wake_at(self, at_ns, token, both);
+    }
+
+    fn send_for(&mut self, from: NodeId, to: NodeId, message: P::Message, both: &mut Both<'_, P, J>) {
+        Arena::send_for(self, from, to, message, both);
     }
 
     fn came_to_rest(&mut self) {

@@ -33,8 +33,10 @@ use crate::system::{At, Hooks, Judging, Notice, Proposal, System, Watcher};
 
 /// The parts of a run that are lent to one call of a hook.
 pub struct Context<'a, S: System> {
-    pub(crate) plan: &'a Plan,
-    pub(crate) judge: &'a mut S::Judge,
+    /// The plan.
+    pub plan: &'a Plan,
+    /// The system's observer.
+    pub judge: &'a mut S::Judge,
     pub(crate) clients: &'a mut Clients<S>,
     arena: &'a mut dyn AnyArena<S::Process, S::Judge>,
     observer: &'a mut Watcher<'a, S>,
@@ -75,7 +77,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 
 impl<S: System> Context<'_, S> {
     /// Virtual time since the start.
-    pub(crate) fn now_ns(&self) -> u64 {
+    pub fn now_ns(&self) -> u64 {
         self.arena.now()
     }
 
@@ -90,7 +92,7 @@ impl<S: System> Context<'_, S> {
     }
 
     /// Asks for a [`Notice::Alarm`]. The kinds of a system begin at 11, and traces contain them.
-    pub(crate) fn wake(&mut self, at_ns: u64, kind: u8, number: u32) {
+    pub fn wake(&mut self, at_ns: u64, kind: u8, number: u32) {
         self.arena.wake_at(at_ns, AlarmToken::OfSystem { kind, number }.pack(), &mut Both::of(self.judge, self.observer));
     }
 
@@ -110,7 +112,7 @@ impl<S: System> Context<'_, S> {
     }
 
     /// Notes whether a fault that the system has carried out took effect. `fault` is its place in the plan.
-    pub(crate) fn tried(&mut self, fault: u32, took_effect: bool) {
+    pub fn tried(&mut self, fault: u32, took_effect: bool) {
         self.tried.note(fault, took_effect);
     }
 

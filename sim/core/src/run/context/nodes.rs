@@ -5,26 +5,26 @@ use squall_raft::types::{LocalTime, NodeId};
 
 use super::Context;
 use crate::disk::{Disk, DiskFault, DiskWeather, SlipKind};
-use crate::run::{Both, OPERATOR, settings};
+use crate::run::{AlarmToken, Both, OPERATOR, settings};
 use crate::system::{Hooks, Judging, Notice, Proposal, RequestOf, System};
 use crate::world::Status;
 
 /// Looks.
 impl<S: System> Context<'_, S> {
     /// The nodes of the plan, in ascending order.
-    pub(crate) fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<S> {
+    pub fn node_ids(&self) -> impl Iterator<Item = NodeId> + use<S> {
         (1..=self.plan.nodes).map(NodeId)
     }
 
     /// Calls `look` with a node's process; `None` if the node is down.
-    pub(crate) fn with_process<R>(&self, node: NodeId, mut look: impl FnMut(&S::Process) -> R) -> Option<R> {
+    pub fn with_process<R>(&self, node: NodeId, mut look: impl FnMut(&S::Process) -> R) -> Option<R> {
         let mut seen = None;
         self.arena.with_process(node, &mut |process| seen = Some(look(process)));
         seen
     }
 
     /// Calls `look` with a node's disk; `None` if there is no such node.
-    pub(crate) fn with_disk<R>(&self, node: NodeId, mut look: impl FnMut(&Disk) -> R) -> Option<R> {
+    pub fn with_disk<R>(&self, node: NodeId, mut look: impl FnMut(&Disk) -> R) -> Option<R> {
         let mut seen = None;
         self.arena.with_disk(node, &mut |disk| seen = Some(look(disk)));
         seen
@@ -35,7 +35,8 @@ impl<S: System> Context<'_, S> {
         self.arena.take_persisted(node)
     }
 
-    pub(crate) fn is_down(&self, node: NodeId) -> bool {
+    /// Returns whether a node has no process.
+    pub fn is_down(&self, node: NodeId) -> bool {
         self.arena.status(node) == Some(Status::Down)
     }
 
@@ -62,20 +63,31 @@ impl<S: System> Context<'_, S> {
         self.arena.break_before_disk_op(node, self.faults.next_disk_op(0));
     }
 
+    /// Lets the supervisor start a node after its next delay.
+    pub fn restart_later(&mut self, node: NodeId) {
+        let at_ns = self.now_ns().saturating_add(self.supervisor.delay_ns(node.0));
+        self.arena.wake_at(at_ns, AlarmToken::Supervisor(node.0).pack(), &mut Both::of(self.judge, self.observer));
+    }
+
     /// Kills a process. The page cache survives.
     pub(crate) fn kill(&mut self, node: NodeId) {
         self.arena.kill(node, &mut Both::of(self.judge, self.observer));
     }
 
     /// Changes a node's configuration from its next start on.
-    pub(crate) fn reconfigure(&mut self, node: NodeId, change: impl FnOnce(&mut <S::Process as Process>::Config)) {
+    pub fn reconfigure(&mut self, node: NodeId, change: impl FnOnce(&mut <S::Process as Process>::Config)) {
         self.arena.reconfigure(node, Box::new(change), &mut Both::of(self.judge, self.observer));
     }
 
     /// Sends a request that no client waits for. Each answer is a [`Notice::Answered`].
-    pub(crate) fn request(&mut self, to: NodeId, request: RequestOf<S>) {
+    pub fn request(&mut self, to: NodeId, request: RequestOf<S>) {
         let (client, handle) = OPERATOR;
         self.arena.request(client, handle, to, request, &mut Both::of(self.judge, self.observer));
+    }
+
+    /// Sends a message for a node without its process.
+    pub fn send_for(&mut self, from: NodeId, to: NodeId, message: <S::Process as Process>::Message) {
+        self.arena.send_for(from, to, message, &mut Both::of(self.judge, self.observer));
     }
 
     /// Lets the supervisor forget the halts of a node whose disk was replaced.
@@ -108,7 +120,7 @@ impl<S: System> Context<'_, S> {
     }
 
     /// Gives a node that is down the files of another disk. This is no event, so [`Self::slipped`] must follow it.
-    pub(crate) fn put_folder(&mut self, node: NodeId, folder: Disk) {
+    pub fn put_folder(&mut self, node: NodeId, folder: Disk) {
         self.arena.put_folder(node, folder);
     }
 

@@ -179,6 +179,15 @@ pub enum Action {
         /// The order.
         order: Order,
     },
+    /// Begin or end a step in the life of a deployment.
+    Life {
+        /// The fault's place in the plan.
+        fault: u32,
+        /// The machines that it hits.
+        nodes: Vec<u64>,
+        /// False at the end of a fault that lasts.
+        begins: bool,
+    },
 }
 
 /// A place in a log.

@@ -39,6 +39,7 @@ impl Faults {
             | Hit::Flapping { .. }
             | Hit::Storage(_)
             | Hit::Cloned(_)
+            | Hit::Displaced(_)
             | Hit::Nothing => {}
         }
     }

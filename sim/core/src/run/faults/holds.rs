@@ -92,7 +92,7 @@ fn each(hit: &Hit, change: &mut impl FnMut(Of)) {
         Hit::Down(nodes) | Hit::Paused(nodes) | Hit::Suspended(nodes) | Hit::Slowed { nodes, .. } | Hit::Storage(nodes) => {
             nodes.iter().for_each(|node| change(Of::Health(*node)));
         }
-        Hit::Cloned(nodes) => nodes.iter().for_each(|node| change(Of::Health(*node))),
+        Hit::Cloned(nodes) | Hit::Displaced(nodes) => nodes.iter().for_each(|node| change(Of::Health(*node))),
         Hit::Syncs(nodes, _) => nodes.iter().flat_map(|node| [Of::Health(*node), Of::Fsync(*node)]).for_each(change),
         Hit::Stalled(nodes) => nodes.iter().flat_map(|node| [Of::Health(*node), Of::Stall(*node)]).for_each(change),
         Hit::ClockRate(nodes, _) => nodes.iter().for_each(|node| change(Of::ClockRate(*node))),

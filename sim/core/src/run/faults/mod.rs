@@ -83,6 +83,8 @@ enum Hit {
     Down(Vec<u64>),
     /// Clones run in the place of these machines.
     Cloned(Vec<u64>),
+    /// These machines run with other folders.
+    Displaced(Vec<u64>),
     Paused(Vec<u64>),
     /// Paused, with a clock that stands still.
     Suspended(Vec<u64>),
@@ -212,6 +214,18 @@ impl Faults {
 
     /// Handles an event at a node: sets the alarms of faults that waited for it.
     pub fn on_event(&mut self, now_ns: u64, event: Event, node: u64, cluster: &Cluster, outputs: &mut Outputs) {
+        self.on_named_event(now_ns, (event, ""), node, cluster, outputs);
+    }
+
+    /// The same with the name that `Target::With` asks for.
+    pub(crate) fn on_named_event(
+        &mut self,
+        now_ns: u64,
+        event: (Event, &str),
+        node: u64,
+        cluster: &Cluster,
+        outputs: &mut Outputs,
+    ) {
         for i in self.waiting.take_due(now_ns, event, node, cluster) {
             let Some(When::On { plus, .. }) = self.plan.get(i as usize).map(|fault| &fault.when) else { continue };
             self.met.insert(i, node);
@@ -511,6 +525,19 @@ impl Faults {
                 let nodes = asked.into_iter().flat_map(|to| operators::order(i, order, Some(to), cluster, stream, outputs));
                 (Hit::Nothing, nodes.collect())
             }
+            What::Deploy { .. } => (Hit::Nothing, Vec::new()),
+            What::Scale { .. } => operators::life(i, what, hit(&Target::All), outputs),
+            What::Replace { who, .. }
+            | What::Restart(who)
+            | What::Move { who, .. }
+            | What::Upgrade(who)
+            | What::Rollback(who)
+            | What::Restore(who)
+            | What::Revive(who)
+            | What::Defect { who, .. }
+            | What::Unmount(who)
+            | What::Stranger(who) => operators::life(i, what, hit(who), outputs),
+            What::CutClients(who) => operators::cut_outside(hit(who), cluster, outputs),
             _ => unreachable!("clippy demands an arm for each variant"),
         }
     }
@@ -522,6 +549,7 @@ impl Faults {
         self.holds.end(i, &hit);
         match &hit {
             Hit::Down(nodes) => self.let_start(nodes, outputs),
+            Hit::Displaced(nodes) => outputs.actions.push(Action::Life { fault: i, nodes: nodes.clone(), begins: false }),
             Hit::Cloned(nodes) => self.swap(i, nodes, &Slip::Original, outputs),
             Hit::Paused(nodes) | Hit::Slowed { nodes, stopped: true, .. } => self.resume(i, nodes, outputs),
             Hit::Suspended(nodes) => {

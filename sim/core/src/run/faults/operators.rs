@@ -2,6 +2,7 @@
 //!
 //! Not here: carrying them out (each system).
 
+use super::Hit;
 use super::actions::{Action, Order, Outputs};
 use super::targets::resolve_many;
 use crate::entropy::Stream;
@@ -56,4 +57,20 @@ fn places(targets: [Option<&Target>; 3], cluster: &Cluster, stream: &mut Stream)
         places[all] = cluster.ids().filter(|node| !named.contains(node)).collect();
     }
     places
+}
+
+/// Outputs a step in the life of a deployment.
+pub(super) fn life(fault: u32, what: &What, nodes: Vec<u64>, outputs: &mut Outputs) -> (Hit, Vec<u64>) {
+    if !nodes.is_empty() {
+        outputs.actions.push(Action::Life { fault, nodes: nodes.clone(), begins: true });
+    }
+    (if what.is_instant() { Hit::Nothing } else { Hit::Displaced(nodes.clone()) }, nodes)
+}
+
+/// Cuts machines off from the outside, which is the node behind the last machine.
+pub(super) fn cut_outside(nodes: Vec<u64>, cluster: &Cluster, outputs: &mut Outputs) -> (Hit, Vec<u64>) {
+    let outside = cluster.ids().count() as u64 + 1;
+    let links = Vec::from_iter(nodes.iter().flat_map(|node| [(*node, outside), (outside, *node)]));
+    outputs.actions.extend(links.iter().map(|&(from, to)| Action::Cut { from, to }));
+    (Hit::Links(links), nodes)
 }

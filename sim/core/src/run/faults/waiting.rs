@@ -72,10 +72,10 @@ impl Waiting {
     }
 
     /// Counts an event at a node. Returns the faults that are due, in the order of the plan.
-    pub(super) fn take_due(&mut self, now_ns: u64, event: Event, node: u64, cluster: &Cluster) -> Vec<u32> {
+    pub(super) fn take_due(&mut self, now_ns: u64, (event, name): (Event, &str), node: u64, cluster: &Cluster) -> Vec<u32> {
         let mut due = Vec::new();
         for counter in self.events.get_mut(&event).into_iter().flatten() {
-            if cluster.fits(&counter.who, node) {
+            if cluster.fits(&counter.who, node) && !matches!(&counter.who, Target::With(wanted, _) if wanted != name) {
                 counter.happened(now_ns, &mut due);
             }
         }
@@ -148,7 +148,7 @@ mod tests {
                         wanted.extend((counted[i as usize] == *nth).then_some(i));
                     }
                 }
-                prop_assert_eq!(waiting.take_due(now_ns, happened, node, &cluster), wanted);
+                prop_assert_eq!(waiting.take_due(now_ns, (happened, ""), node, &cluster), wanted);
             }
         }
     }

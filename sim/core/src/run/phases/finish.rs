@@ -15,6 +15,10 @@ use crate::system::{Caught, Cause, HISTORY, Hooks, Judging, System, WrongAnswer}
 /// Up to this many operations in flight on one key, a search may explore as many configurations as the options say.
 const IN_FLIGHT: u64 = 64;
 
+/// The key of [`Outcome::inexpressible`] for a run in which a user's state machine had bare nodes.
+#[doc(hidden)]
+pub const HANDLES: &str = "handles";
+
 /// The result of a run.
 #[derive(Clone, Debug)]
 pub struct Outcome {
@@ -83,6 +87,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         for (kind, count) in self.faults.inexpressible() {
             *inexpressible.entry(kind).or_default() += count;
         }
+        let totals = S::totals(&self.judge, &self.clients);
         let outcome = Outcome {
             violation,
             unavailable,
@@ -91,10 +96,10 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             events: self.arena.events(),
             messages: self.arena.counters().messages,
             traffic: self.arena.traffic(),
-            operations: self.clients.totals().completed,
-            reads: self.clients.totals().reads,
-            unknown: self.clients.totals().unknown,
-            max_in_flight: self.clients.totals().in_flight_max,
+            operations: totals.completed,
+            reads: totals.reads,
+            unknown: totals.unknown,
+            max_in_flight: totals.in_flight_max,
             virtual_ns: self.arena.now(),
             leaders: self.sight().marks.leaders(),
             commits,
@@ -134,7 +139,11 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 }
 
 /// Searches a history for an order that a model allows.
-fn search<M: Model>(model: &M, operations: Vec<Operation<M::Input, M::Output>>, search_max: u64) -> Option<WrongAnswer> {
+pub(crate) fn search<M: Model>(
+    model: &M,
+    operations: Vec<Operation<M::Input, M::Output>>,
+    search_max: u64,
+) -> Option<WrongAnswer> {
     let history = match History::new(operations) {
         Ok(history) => history,
         Err(error) => return Some((Violation::new(Property::GaveUp, format!("the history is no history: {error}")), None)),

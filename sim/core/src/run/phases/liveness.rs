@@ -114,6 +114,11 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
                     self.arena.set_link_faults(from, to, LinkFaults::default(), both);
                 }
             }
+            if S::HAS_OUTSIDE {
+                let outside = NodeId(self.plan.nodes + 1);
+                self.arena.set_link_weather(from, outside, settings::links(&network), both);
+                self.arena.set_link_weather(outside, from, settings::links(&network), both);
+            }
         }
         for client in 0..self.plan.clients.len() {
             let id = ClientId(u32::try_from(client).unwrap_or(u32::MAX));

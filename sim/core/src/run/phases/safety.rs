@@ -23,7 +23,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         }
         let mut outputs = Outputs::default();
         for (event, node) in std::mem::take(&mut self.judge.sight_mut().happened) {
-            self.faults.on_event(self.arena.now(), event, node, &self.judge.sight().cluster, &mut outputs);
+            self.faults.on_named_event(self.arena.now(), event, node, &self.judge.sight().cluster, &mut outputs);
         }
         self.obey(outputs, observer);
     }
@@ -97,7 +97,8 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             Action::Kill(node) => {
                 arena.kill(NodeId(node), both);
             }
-            Action::Order { .. } | Action::Slip { .. } | Action::Renew(_) | Action::Rot { .. } => {} // The system has done it.
+            // The system has done it.
+            Action::Order { .. } | Action::Life { .. } | Action::Slip { .. } | Action::Renew(_) | Action::Rot { .. } => {}
             #[expect(deprecated, reason = "they stay for those who name them")]
             Action::Campaign(_) | Action::HandOver(_) | Action::Members { .. } | Action::Change { .. } | Action::Snapshot(_) => {
                 unreachable!("found {action:?}, expected `Action::Order`")
@@ -142,6 +143,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             Action::ClockRate { node, rate_ppm } => {
                 arena.set_clock_rate(NodeId(node), rate_ppm, both);
             }
+            Action::ClockJump { .. } if S::HAS_WALL_CLOCK => {}
             Action::ClockJump { node, by_ns } => {
                 arena.shift_clock(NodeId(node), by_ns, both);
             }

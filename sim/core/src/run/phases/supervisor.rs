@@ -14,8 +14,8 @@ use squall_raft::types::NodeId;
 use crate::arena::Arena;
 use crate::entropy::v1::{between, mix};
 use crate::entropy::{Entropy, Owner};
+use crate::run::Run;
 use crate::run::faults::actions::Outputs;
-use crate::run::{AlarmToken, Run};
 use crate::scenario::Mark;
 use crate::system::{Judging, Notice, Proposal, System, Watcher};
 
@@ -84,8 +84,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         if let Err(violation) = gave_up.judge() {
             return self.fail("halts", violation);
         }
-        let at_ns = self.arena.now().saturating_add(self.supervisor.delay_ns(gave_up.node));
-        self.wake(at_ns, AlarmToken::Supervisor(gave_up.node), observer);
+        self.lend(observer).1.restart_later(NodeId(gave_up.node));
     }
 
     /// Starts a node, unless a fault holds it down.

@@ -69,7 +69,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Ends the clients, and returns the course so far.
     pub(crate) fn course(&mut self, with_words: bool) -> Course {
         self.clients.close(&self.system, self.arena.now());
-        let mut operations = Vec::new();
+        let mut operations = S::own_operations(&self.judge);
         for operation in self.clients.history().iter() {
             let words = |output| if with_words { self.system.operation_words(&operation.input, output) } else { String::new() };
             let outcome = match &operation.outcome {

@@ -8,6 +8,8 @@ pub mod causes;
 #[doc(hidden)]
 pub mod course;
 #[doc(hidden)]
+pub mod logs;
+#[doc(hidden)]
 pub mod state_at;
 pub mod tape;
 pub mod text;

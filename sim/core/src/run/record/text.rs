@@ -120,6 +120,13 @@ fn describe<P: Described>(out: &mut String, event: &WorldEvent<'_, P>, clients: 
         }
         WorldEvent::Booted { node, boot } => write!(out, "n{node} starts (boot {})", boot.number)?,
         WorldEvent::Killed { node, .. } => write!(out, "n{node} is killed")?,
+        WorldEvent::PowerLost { node, loss, disk, .. } if disk.has_tree() && loss.changes.iter().any(|(_, is_kept)| !is_kept) => {
+            let (bytes, names) = (loss.lost_bytes, loss.changes.iter().filter(|(_, is_kept)| !is_kept).count());
+            write!(
+                out,
+                "n{node} loses power, {bytes} unsynced bytes, and {names} creations, renames or removals in unsynced folders"
+            )?;
+        }
         WorldEvent::PowerLost { node, loss, .. } => write!(out, "n{node} loses power and {} unsynced bytes", loss.lost_bytes)?,
         WorldEvent::Halted { node, reason, .. } => write!(out, "n{node} halts: {reason}")?,
         WorldEvent::Paused { node } => write!(out, "n{node} is paused")?,

@@ -4,6 +4,7 @@ use std::io::{self, Write};
 
 use crate::plan::Plan;
 use crate::run::record::causes::{Causes, with_causes};
+use crate::run::record::logs::{self, Origin};
 use crate::run::record::state_at::StateAt;
 use crate::run::text::{Clients, Seconds, about};
 use crate::scenario::MessageKind;
@@ -11,7 +12,7 @@ use crate::system::Described;
 use crate::world::{Observer, WorldEvent};
 
 /// Kinds of events beside those of messages.
-const KINDS: [&str; 4] = ["client", "disk", "fault", "node"];
+const KINDS: [&str; 5] = ["client", "disk", "fault", "log", "node"];
 
 /// The events that a trace shows. The default shows all.
 #[derive(Clone, Debug, Default)]
@@ -37,8 +38,7 @@ impl Filter {
         !(self.nodes.is_empty() && self.links.is_empty() && self.kinds.is_empty()) || self.no_clients
     }
 
-    fn shows<P: Described>(&self, event: &WorldEvent<'_, P>) -> bool {
-        let (ends, kind) = about(event);
+    fn shows(&self, (ends, kind): ([Option<u64>; 2], &str)) -> bool {
         let has_place = self.nodes.is_empty() && self.links.is_empty()
             || self.nodes.iter().any(|node| ends.contains(&Some(*node)))
             || self.links.iter().any(|[one, other]| ends == [Some(*one), Some(*other)] || ends == [Some(*other), Some(*one)]);
@@ -89,8 +89,17 @@ impl<W: Write> Tracer<W> {
         }
     }
 
+    fn write_logs(&mut self) {
+        for (Origin { node, at_ns }, line) in logs::take() {
+            if (self.from_ns..=self.until_ns).contains(&at_ns) && self.filter.shows(([Some(node), None], "log")) {
+                self.write(format!("{} {:7} {line}", Seconds(at_ns), ""));
+            }
+        }
+    }
+
     /// Flushes and returns the output. Fails if anything could not be written.
     pub fn finish(mut self) -> io::Result<Option<W>> {
+        self.write_logs();
         if let Some(state) = self.state.take() {
             self.write(state);
         }
@@ -103,6 +112,7 @@ impl<W: Write> Tracer<W> {
 
 impl<W: Write, P: Described> Observer<P> for Tracer<W> {
     fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, P>) {
+        self.write_logs();
         let because = self.causes.follow(at_ns, number, &event);
         if let Some(state) = self.state.take_if(|state| state.event < number) {
             self.write(state);
@@ -115,7 +125,7 @@ impl<W: Write, P: Described> Observer<P> for Tracer<W> {
         }
         if self.failed.is_none()
             && self.out.is_some()
-            && self.filter.shows(&event)
+            && self.filter.shows(about(&event))
             && let Some(line) = self.clients.line_of(at_ns, number, &event)
         {
             self.write(with_causes(line, because));

@@ -27,6 +27,8 @@ pub struct Cluster {
     nodes: Vec<NodeView>,
     /// The nodes that no quorum needs. The run sets them before a fault begins.
     pub(crate) spare: Vec<u64>,
+    /// False while the system has named no role.
+    pub(crate) has_roles: bool,
 }
 
 impl Cluster {
@@ -34,7 +36,7 @@ impl Cluster {
     #[must_use]
     pub fn new(nodes: u64) -> Self {
         let down = NodeView { up: false, running: false, paused: false, term: 0, role: RoleKind::Follower };
-        Self { nodes: (0..nodes).map(|_| down).collect(), spare: Vec::new() }
+        Self { nodes: (0..nodes).map(|_| down).collect(), spare: Vec::new(), has_roles: true }
     }
 
     /// All node numbers.
@@ -93,6 +95,7 @@ impl Cluster {
 
     /// Records the role of a node.
     pub fn set_role(&mut self, node: u64, role: RoleKind) {
+        self.has_roles = true;
         if let Some(view) = self.get_mut(node) {
             view.role = role;
         }
@@ -107,13 +110,14 @@ impl Cluster {
         #[deny(clippy::wildcard_enum_match_arm)]
         match target {
             Target::Node(wanted) => *wanted == node,
+            Target::Leader | Target::Candidate | Target::Follower if !self.has_roles => view.running,
             Target::Leader => self.leader() == Some(node),
             Target::Candidate => view.running && matches!(view.role, RoleKind::PreCandidate | RoleKind::Candidate),
             Target::Follower => view.running && view.role == RoleKind::Follower,
             Target::Any => view.up,
             Target::Spare => view.up && self.spare.contains(&node),
             Target::All | Target::Others => true,
-            Target::As(_, inner) => self.fits(inner, node),
+            Target::As(_, inner) | Target::With(_, inner) => self.fits(inner, node),
             Target::Each(items) => items.iter().any(|item| self.fits(item, node)),
             // These are replaced by a node's number before targets are resolved.
             Target::Met | Target::Same(_) | Target::InTurn => false,

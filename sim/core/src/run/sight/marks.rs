@@ -120,7 +120,8 @@ impl Marks {
 
     pub fn delivered(&mut self, from: u64, to: u64, sent: u64, copy: bool) {
         self.hit_if(copy, Mark::MessageDuplicated);
-        let link = self.link(from, to);
+        // The outside of a run with handles has no place here.
+        let link = if to < self.nodes.len() as u64 { self.link(from, to) } else { usize::MAX };
         let overtaken = match self.arrived.get_mut(link) {
             Some(arrived) if !copy && sent < *arrived => true,
             Some(arrived) => {

@@ -32,7 +32,7 @@ pub struct Sight {
     /// The first violation.
     pub(crate) violation: Option<Box<Caught>>,
     /// Events for triggers, with their nodes. They are kept only if a fault waits for events.
-    pub(crate) happened: Vec<(Event, u64)>,
+    pub(crate) happened: Vec<((Event, &'static str), u64)>,
     /// Processes that have ended themselves, with the facts that may justify it.
     pub(crate) halted: Vec<GaveUp>,
     /// Nodes that have read their disk.
@@ -42,7 +42,8 @@ pub struct Sight {
 }
 
 impl Sight {
-    pub(crate) fn new(plan: &Plan, watch: Watch) -> Self {
+    /// The facts before the first event.
+    pub fn new(plan: &Plan, watch: Watch) -> Self {
         Self {
             watch,
             cluster: Cluster::new(plan.nodes),
@@ -66,15 +67,33 @@ impl Sight {
 
     /// Keeps a violation that a check outside of any list has found.
     #[doc(hidden)]
-    pub(crate) fn found_by(&mut self, check: &str, violation: Option<Box<Violation>>) {
+    pub fn found_by(&mut self, check: &str, violation: Option<Box<Violation>>) {
         self.found(violation.map(|violation| Caught::by(check, violation)));
     }
 
+    /// Notes an event for triggers.
     #[inline]
-    pub(crate) fn happened(&mut self, event: Event, node: u64) {
+    pub fn happened(&mut self, event: Event, node: u64) {
+        self.happened_with(event, "", node);
+    }
+
+    /// Notes an event that has a kind of message, or a mark.
+    #[inline]
+    pub fn happened_with(&mut self, event: Event, name: &'static str, node: u64) {
         if self.watch.triggers {
-            self.happened.push((event, node));
+            self.happened.push(((event, name), node));
         }
+    }
+
+    /// Lets each role match any running node, until a node reports its own.
+    pub const fn without_roles(mut self) -> Self {
+        self.cluster.has_roles = false;
+        self
+    }
+
+    /// Returns whether a disk operation of a node's present boot went wrong.
+    pub fn has_disk_failed(&self, node: u64) -> bool {
+        self.disks.went_wrong(node)
     }
 
     /// Counts a mark, if marks are on.
@@ -84,14 +103,14 @@ impl Sight {
     }
 
     /// Notes that a node has read its disk and takes part.
-    pub(crate) fn came_up(&mut self, node: u64, term: u64) {
+    pub fn came_up(&mut self, node: u64, term: u64) {
         self.recovered.push(node);
         self.cluster.came_up(node, term);
         self.happened(Event::Recovered, node);
     }
 
     /// Notes a node's new role.
-    pub(crate) fn became(&mut self, node: u64, term: u64, role: RoleKind) {
+    pub fn became(&mut self, node: u64, term: u64, role: RoleKind) {
         if self.watch.checks {
             self.marks.role_changed(node, term, role, &self.cluster);
         }
@@ -108,7 +127,7 @@ impl Sight {
 
     /// Notes an event of the arena. A judge calls it after its checks, which so see the state before the event.
     #[inline(always)] // The caller knows the kind of the event, so a single arm remains.
-    pub(crate) fn event<P: Process>(&mut self, at_ns: u64, event: &WorldEvent<'_, P>) {
+    pub fn event<P: Process>(&mut self, at_ns: u64, event: &WorldEvent<'_, P>) {
         let (has_marks, marks) = (self.watch.checks, &mut self.marks);
         match *event {
             WorldEvent::Sent { fate, .. } => marks.hit_if(has_marks && fate.lost, Mark::MessageLost),

@@ -4,9 +4,12 @@
 //! after the user has changed how they are drawn.
 
 use std::collections::BTreeMap;
+use std::io::{self, Write as _};
+use std::sync::{Arc, Once};
 
-use super::draw::Draw;
-use super::typed::Code;
+use super::commands::Drawn;
+use super::draw::{Draw, Samples, Spread};
+use super::reuse::{self, Links};
 use crate::entropy::{Entropy, Owner};
 use crate::extras::ScenarioExtras;
 use crate::plan::{Client, Op, Operation, Plan, Value};
@@ -21,60 +24,130 @@ const SAMPLES: usize = 20;
 /// Sets the streams for commands apart from those that draw the clients' times.
 const STREAMS: u64 = 1 << 32;
 
+const CLIENT_SEED_MAX: u64 = 999_999;
+
 const WEIGHT_MAX: u64 = 1_000_000;
 
-/// The names of all operations, each with whether its commands are queries.
-pub(crate) struct Operations(Vec<(String, bool)>);
+/// The choices with references in one planned text.
+const CHOICES_MAX: usize = 3;
+
+/// Reads the text of a command, and returns whether it is a query.
+pub(crate) type IsQuery<'a> = &'a dyn Fn(&str) -> Result<bool, String>;
+
+#[derive(Clone)]
+pub(crate) struct Operations {
+    /// Their names, each with whether its commands are queries.
+    all: Vec<(String, bool)>,
+    samples: Arc<Samples>,
+    /// A type that needs an example, though each operation can do without it.
+    undrawn: Option<&'static str>,
+}
 
 impl Operations {
     /// Tries each operation.
-    pub fn of(code: &dyn Code) -> Result<Self, String> {
-        let draw = &mut Draw::new(Entropy::new(0).stream(Owner::Client, 0), 0);
-        let mut operations = Vec::new();
-        for name in code.operations(draw)? {
+    pub fn of(commands: &dyn Drawn, is_query: IsQuery<'_>) -> Result<Self, String> {
+        let (draw, examples) = (&mut Draw::fixed(), &commands.values().examples);
+        draw.samples = Arc::new(Samples::new(examples, &[]));
+        let (mut all, mut written) = (Vec::new(), Vec::new());
+        for name in commands.names(draw)? {
             let mut are_queries = true;
             for _ in 0..SAMPLES {
-                let command = code.draw(&name, draw).map_err(|why| {
-                    format!("the operation {name} cannot be drawn ({why}); add `.operation({name:?}, |draw| ...)` or `.without({name:?})`")
+                let command = commands.draw(&name, draw).map_err(|why| {
+                    format!(
+                        "the operation {name} cannot be drawn ({why}); one example is enough: add `.example(value)`, \
+                         or else `.operation({name:?}, |draw| ...)` or `.without({name:?})`"
+                    )
                 })?;
-                let unreadable =
-                    |why| format!("found the command {command:?}, expected one that can be read back from RON ({why})");
-                are_queries &= code.encode(&command).map_err(unreadable)?.1;
+                let unreadable = |why| format!("found the command `{command}`, expected one that its type reads back ({why})");
+                are_queries &= is_query(&command.to_string()).map_err(unreadable)?;
+                written.push(command);
             }
-            operations.push((name, are_queries));
+            all.push((name, are_queries));
         }
-        if operations.iter().all(|(_, is_query)| *is_query) {
+        for name in &commands.values().clients {
+            if all.iter().any(|(known, _)| known == name) {
+                return Err(format!("found the client {name:?}, expected a name that no other operation has"));
+            }
+            all.push((name.clone(), false));
+        }
+        if all.iter().all(|(_, is_query)| *is_query) {
             return Err("found no operation that changes the state, expected at least one".to_owned());
         }
-        Ok(Self(operations))
+        Ok(Self { all, undrawn: draw.samples.missing(), samples: Arc::new(Samples::new(examples, &written)) })
+    }
+
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.all.iter().map(|(name, _)| name.as_str())
+    }
+
+    /// Gives a draw the user's examples.
+    pub fn draw(&self, mut draw: Draw) -> Draw {
+        draw.samples = Arc::clone(&self.samples);
+        draw
+    }
+
+    /// The weight of each operation in one seed. A third of the seeds leave some out, because one often undoes another.
+    fn weights(&self, given: &BTreeMap<String, u64>, draw: &mut Draw) -> Vec<u64> {
+        let all = Vec::from_iter(self.names().map(|name| given.get(name).copied().unwrap_or(given.is_empty().into())));
+        let writes = |weights: &Vec<u64>| weights.iter().zip(&self.all).any(|(weight, (_, is_query))| *weight > 0 && !is_query);
+        let tries = if draw.below(3) == 0 { 8 } else { 0 };
+        (0..tries).map(|_| all.iter().map(|weight| weight * draw.between(0, 1)).collect()).find(writes).unwrap_or(all)
     }
 
     /// Replaces the operations of a plan. Without weights, a planned read becomes a query, and a planned write becomes a command.
-    pub fn fill(&self, plan: &mut Plan, weights: &BTreeMap<String, u64>, code: &dyn Code, guard: &Guard) {
-        let has_queries = self.0.iter().any(|(_, is_query)| *is_query);
+    pub fn fill(&self, plan: &mut Plan, given: &BTreeMap<String, u64>, commands: &dyn Drawn, links: &Links, guard: &Guard) {
+        static NOTE: Once = Once::new();
+        if let Some(name) = self.undrawn {
+            let remedy = "so some values are never drawn; add one by `.example(value)`";
+            NOTE.call_once(|| drop(writeln!(io::stderr(), "note: serde cannot describe all of `{name}`, {remedy}")));
+        }
+        let entropy = Entropy::new(plan.seed);
+        let of_seed = &mut Draw::new(entropy.stream(Owner::Client, STREAMS - 1), 0);
+        let spreads = [Spread::Small, Spread::Small, Spread::Small, Spread::Wide, Spread::Extreme, Spread::Extreme];
+        let spread = if commands.values().are_small { Spread::Small } else { of_seed.pick(&spreads) };
+        let weighted = Vec::from_iter(self.all.iter().zip(self.weights(given, of_seed)).filter(|(_, weight)| *weight > 0));
+        let has_queries = weighted.iter().any(|((_, is_query), _)| *is_query);
+        let pick = |is_read: bool, draw: &mut Draw| {
+            let mut fitting =
+                weighted.iter().filter(|((_, is_query), _)| !given.is_empty() || *is_query == (is_read && has_queries));
+            let mut left = draw.between(1, fitting.clone().map(|(_, weight)| weight).sum());
+            let hit = fitting.find(|(_, weight)| {
+                left = left.saturating_sub(*weight);
+                left == 0
+            });
+            hit.map(|((name, _), _)| name.as_str()).expect("the weights add up")
+        };
         for client in &mut plan.clients {
-            let draw = &mut Draw::new(Entropy::new(plan.seed).stream(Owner::Client, STREAMS + client.id), client.id);
+            let draw = &mut self.draw(Draw::new(entropy.stream(Owner::Client, STREAMS + client.id), client.id));
+            draw.spread = spread;
             for operation in &mut client.operations {
-                let wants_query = has_queries && operation.op == Op::Get;
-                let weight = |(name, is_query): &(String, bool)| match weights.is_empty() {
-                    true => u64::from(*is_query == wants_query),
-                    false => weights.get(name).copied().unwrap_or(0),
-                };
-                let mut left = draw.between(1, self.0.iter().map(weight).sum());
-                let is_hit = |known: &&(String, bool)| {
-                    left = left.saturating_sub(weight(known));
-                    left == 0
-                };
-                let (name, _) = self.0.iter().find(is_hit).expect("the weights add up");
-                let command =
-                    guard.call("while a command is drawn", || code.draw(name, draw).unwrap_or_else(|why| panic!("{why}")));
-                (operation.key, operation.op) = (1, Op::Put(Value::sized(command, 0)));
+                let (mut name, mut text) = (pick(operation.op == Op::Get, draw), String::new());
+                for choices in 0..=CHOICES_MAX {
+                    if commands.values().clients.iter().any(|client| client == name) {
+                        text = format!("@{name} {}", draw.between(0, CLIENT_SEED_MAX));
+                        break;
+                    }
+                    let drawn = || commands.draw(name, draw).unwrap_or_else(|why| panic!("{why}"));
+                    let command = guard.call("while a command is drawn", drawn);
+                    let reuses = choices < CHOICES_MAX && !commands.is_given(name);
+                    let (choice, producer) = reuses.then(|| links.choice(&command, draw)).flatten().unwrap_or_default();
+                    text += &choice;
+                    // A command that needs an answer brings its producer back into a seed, but not into a scenario.
+                    let Some(producer) =
+                        producer.filter(|name| given.is_empty() || given.get(*name).is_some_and(|weight| *weight > 0))
+                    else {
+                        text += &command.to_string();
+                        break;
+                    };
+                    name = producer;
+                }
+                (operation.key, operation.op) = (1, Op::Put(Value::sized(text, 0)));
             }
         }
     }
 }
 
-/// Takes `operations` and the user's marks out of a scenario's text. A protocol has no operations of its own.
+/// Takes `operations` and the user's marks out of a scenario's text. A key-value protocol has no operations of its own.
 pub(crate) fn split(
     source: &Source,
     is_bundled: bool,
@@ -98,7 +171,7 @@ pub(crate) fn split(
         ScenarioError::at(&source.file, &text, token.start, format!("`{}`", text.show(token)), expected)
     };
     if let Some((field, operations)) = text.field("operations").zip(operations) {
-        let (open, names) = (field.start + 2, || operations.0.iter().map(|(name, _)| name.as_str()));
+        let (open, names) = (field.start + 2, || operations.names());
         let example = format!("weights such as ({}: 3)", names().next().unwrap_or_default());
         if !matches!(text.punct(open), Some('(' | '{')) {
             return Err(refuse(open, example));
@@ -140,15 +213,21 @@ pub(crate) fn split(
 }
 
 /// The text of a planned command.
-pub(super) fn command(operation: &Operation) -> &str {
+pub(crate) fn command(operation: &Operation) -> &str {
     if let Op::Put(value) = &operation.op { value.tag() } else { "" }
 }
 
+/// The name and the seed of a planned call of an async client, such as `@Work 17`.
+pub(super) fn client(planned: &str) -> Option<(&str, u64)> {
+    let (name, seed) = planned.strip_prefix('@')?.rsplit_once(' ')?;
+    Some((name, seed.parse().ok()?))
+}
+
 /// Checks that each operation of a record or a script is still a command of the state machine.
-pub(super) fn admit(clients: &[Client], path: &Path, code: &dyn Code, name: &str) -> Result<(), Invalid> {
+pub(crate) fn admit(clients: &[Client], path: &Path, is_query: IsQuery<'_>, name: &str) -> Result<(), Invalid> {
     for (at, client) in clients.iter().enumerate() {
         for (n, operation) in client.operations.iter().enumerate() {
-            code.encode(command(operation)).map_err(|why| Invalid {
+            reuse::check(command(operation), is_query).map_err(|why| Invalid {
                 path: path.item(at).field("operations").item(n).field("op"),
                 found: format!("{:?}", command(operation)),
                 expected: format!("a command of {name} ({why}); edit the file, or remove it"),

@@ -3,8 +3,10 @@
 //! Records cross this border as CBOR, and messages as values of any type. Not here: the process around them (`node`).
 
 use std::any::Any;
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
-use std::fmt::Debug;
+use std::fmt::{self, Debug};
+use std::hash::{Hash, Hasher};
 use std::marker::PhantomData;
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,6 +17,7 @@ use squall_raft::process::{Boot, RequestId};
 use squall_raft::types::LocalTime;
 
 use super::raft::reports::Fact;
+use super::requests::OwnRequest;
 use super::{Answer, Capability, Id, Ids, Io, Order, Protocol, Request};
 use crate::entropy::v1::mix;
 use crate::plan::Plan;
@@ -68,20 +71,71 @@ pub(crate) enum Wish {
     Report(Report),
 }
 
-/// A message of a user's type, with its text.
-#[derive(Clone, Debug)]
-pub struct Letter {
+/// A value of a user's type. It is shown and compared by its `Debug` text.
+#[derive(Clone)]
+pub struct Value {
     value: Rc<dyn Any>,
     pub(super) text: Rc<str>,
+}
+
+impl Value {
+    pub(super) fn of(value: impl Any + Debug) -> Self {
+        Self { text: format!("{value:?}").into(), value: Rc::new(value) }
+    }
+
+    pub(super) fn get<T: Any>(&self) -> &T {
+        self.value.downcast_ref().expect("a protocol has one type for each purpose")
+    }
+}
+
+impl Debug for Value {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+impl PartialEq for Value {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Eq for Value {}
+
+impl PartialOrd for Value {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl Ord for Value {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.text.cmp(&other.text)
+    }
+}
+
+impl Hash for Value {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        self.text.hash(hasher);
+    }
+}
+
+/// A message of a user's type.
+#[derive(Clone, Debug)]
+pub struct Letter {
+    pub(super) value: Value,
     pub(super) kind: &'static str,
     pub(super) size: u64,
 }
 
 impl Letter {
+    #[track_caller]
     pub(super) fn of<P: Protocol>(message: P::Message) -> Self {
-        let text = format!("{message:?}");
-        let (kind, size) = (P::kind(&message).unwrap_or_else(|| kind_of(&text)), P::size(&message).unwrap_or(text.len() as u64));
-        Self { kind, size, text: text.into(), value: Rc::new(message) }
+        let (kind, size, value) = (P::kind(&message), P::size(&message), Value::of(message));
+        let kind = kind.unwrap_or_else(|| kind_of(&value.text));
+        let is_known = P::KINDS.is_empty() || P::KINDS.contains(&kind);
+        assert!(is_known, "found a message of the kind {kind:?}, expected one of `KINDS`, which are {:?}", P::KINDS);
+        Self { kind, size: size.unwrap_or(value.text.len() as u64), value }
     }
 }
 
@@ -102,6 +156,7 @@ pub enum Asking {
     Leader(Request),
     /// A read that any node should answer.
     Any(Request),
+    Own(OwnRequest),
     /// An order, behind the place of its fault in the plan.
     Order(u32, Order),
 }
@@ -110,6 +165,7 @@ pub enum Asking {
 #[derive(Clone, Debug)]
 pub enum Reply {
     Answer(Answer),
+    Own(Value),
     Redirect(Option<u64>),
     Refusal,
     Order { fault: u32, has_begun: bool },
@@ -132,6 +188,7 @@ pub enum Report {
 #[derive(Clone)]
 pub(crate) enum Call {
     Request(Request),
+    Serve(OwnRequest),
     Message(u64, Letter),
     Timer,
     Written(Bytes),
@@ -143,6 +200,7 @@ impl Call {
     pub const fn place(&self) -> &'static str {
         match self {
             Self::Request(_) => "in `request`",
+            Self::Serve(_) => "in `serve`",
             Self::Message(..) => "in `message`",
             Self::Timer => "in `timer`",
             Self::Written(_) => "in `written`",
@@ -165,6 +223,7 @@ pub(crate) struct Claims {
     pub settings: &'static [&'static str],
     pub cannot: &'static [Capability],
     pub marks: &'static [&'static str],
+    pub kinds: &'static [&'static str],
 }
 
 /// A protocol as a whole.
@@ -188,6 +247,7 @@ impl<P: Protocol> Code for Typed<P> {
             settings: P::SETTINGS,
             cannot: P::CANNOT,
             marks: P::MARKS,
+            kinds: P::KINDS,
         }
     }
 
@@ -196,9 +256,13 @@ impl<P: Protocol> Code for Typed<P> {
     }
 
     fn invariant(&self, nodes: &[(u64, &dyn Running)]) -> Result<(), String> {
-        let typed = nodes.iter().filter_map(|&(number, node)| Some((number, (node as &dyn Any).downcast_ref()?)));
-        P::invariant(&Vec::from_iter(typed))
+        P::invariant(&typed_nodes(nodes))
     }
+}
+
+/// Gives nodes their type again.
+pub(super) fn typed_nodes<'a, P: Protocol>(nodes: &[(u64, &'a dyn Running)]) -> Vec<(u64, &'a P)> {
+    nodes.iter().filter_map(|&(id, node)| Some((id, (node as &dyn Any).downcast_ref()?))).collect()
 }
 
 impl<P: Protocol> Running for P {
@@ -206,10 +270,8 @@ impl<P: Protocol> Running for P {
         let io = &mut Io::new(context);
         match call {
             Call::Request(request) => self.request(request, io),
-            Call::Message(from, letter) => {
-                let message: &P::Message = letter.value.downcast_ref().expect("all nodes run the same protocol");
-                self.message(from, message.clone(), io);
-            }
+            Call::Serve(request) => (request.serve)(self, &request, context),
+            Call::Message(from, letter) => self.message(from, letter.value.get::<P::Message>().clone(), io),
             Call::Timer => self.timer(io),
             Call::Written(bytes) => self.written(record::<P>(&bytes), io),
             Call::Order(ticket, fault, order) => {

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use squall_raft::observation::RoleKind;
 
-use super::erased::{Context, Letter, Reply, Report, Wish};
-use super::{Answer, Id, Protocol, Reports};
+use super::erased::{Context, Letter, Reply, Report, Value, Wish};
+use super::{Answer, Id, Protocol, Reports, Serves};
 use crate::entropy::v1::{between, mix};
 use crate::plan::{Engine, Plan};
 use crate::run::sight::position;
@@ -111,6 +111,7 @@ impl<'a, P: Protocol> Io<'a, P> {
     }
 
     /// Sends a message to each other node.
+    #[track_caller]
     pub fn send_to_all(&mut self, message: P::Message) {
         let (me, letter) = (self.context.number(self.me()), Letter::of::<P>(message));
         let others = (1..=self.nodes()).filter(|to| *to != me);
@@ -130,6 +131,14 @@ impl<'a, P: Protocol> Io<'a, P> {
     /// Answers a request. Nothing happens if no client waits for it at this node, so every replica may answer what it applies.
     pub fn answer(&mut self, id: Id, answer: Answer) {
         self.context.wishes.push(Wish::Reply(id, Reply::Answer(answer)));
+    }
+
+    /// As [`Self::answer`], for a request of the protocol's [own type](Serves).
+    pub fn reply(&mut self, id: Id, answer: P::Answer)
+    where
+        P: Serves,
+    {
+        self.context.wishes.push(Wish::Reply(id, Reply::Own(Value::of(answer))));
     }
 
     /// Tells a client to ask another node, perhaps this leader. This attempt must have had no effect.
@@ -174,7 +183,7 @@ impl<'a, P: Protocol> Io<'a, P> {
         self.context.wishes.push(Wish::Report(Report::Failed(error.to_string())));
     }
 
-    /// Reports that the run has reached a situation. Traces show it, and scenarios can demand it in `sometimes`.
+    /// Reports that the run has reached a situation. Traces show it, and scenarios can demand it or wait for it.
     ///
     /// # Panics
     /// If the name is not among [`Protocol::MARKS`].

@@ -2,11 +2,15 @@
 
 mod caller;
 pub(crate) mod erased;
+mod eventually;
 mod ids;
 mod io;
 mod journal;
+mod model;
 mod node;
 mod raft;
+mod requests;
+mod rules;
 mod store;
 pub(crate) mod system;
 mod target;
@@ -22,8 +26,10 @@ pub use self::ids::Ids;
 pub use self::io::Io;
 pub use self::raft::orders::Order;
 pub use self::raft::reports::Reports;
+pub use self::requests::{Requests, Serves};
+pub use self::rules::{Call, Rules};
 pub use self::store::{Answer, Id, Operation, Replica, Request, Store};
-pub use self::target::{guarded, system};
+pub use self::target::{Workload, guarded, system};
 pub use crate::scenario::Capability;
 
 /// One node of a protocol. It must be deterministic: all that it knows of time and chance comes from its [`Io`].
@@ -44,8 +50,11 @@ pub trait Protocol: Debug + Sized + 'static {
     /// The faults and conditions that the protocol does not claim to survive. They are left out of each run, and counted.
     const CANNOT: &'static [Capability] = &[];
 
-    /// The names of its own [marks](Io::mark), which scenarios may list in `sometimes`.
+    /// The names of its own [marks](Io::mark), which scenarios may list in `sometimes` and wait for.
     const MARKS: &'static [&'static str] = &[];
+
+    /// All [kinds](Self::kind) of its messages. With them, the faults and triggers of its test target can choose messages.
+    const KINDS: &'static [&'static str] = &[];
 
     /// Set it if the protocol is a Raft. Its nodes then [report](Io::raft) what they do, and Raft's rules judge that. They also get
     /// [orders](Self::order), and meet faults of single [kinds](Self::kind) of messages.
@@ -62,8 +71,10 @@ pub trait Protocol: Debug + Sized + 'static {
     /// later ones may be.
     fn start(records: Vec<Self::Record>, io: &mut Io<'_, Self>) -> Self;
 
-    /// Takes a client's request. It may be answered in any later call.
-    fn request(&mut self, request: Request, io: &mut Io<'_, Self>);
+    /// Takes a client's key-value request. It may be answered in any later call. A protocol that [`Serves`] its own gets none.
+    fn request(&mut self, request: Request, io: &mut Io<'_, Self>) {
+        io.fail("found no method `request`, expected one, or a test target with `Storm::serving` or `without_requests`");
+    }
 
     /// Takes a message from another node.
     fn message(&mut self, from: u64, message: Self::Message, io: &mut Io<'_, Self>) {}

@@ -17,8 +17,9 @@ use squall_raft::types::{LocalTime, NodeId};
 
 use super::erased::{Asking, Call, Context, Letter, Reply, Report, Running, Wish};
 use super::journal::{Journal, Progress};
+use super::requests::OwnRequest;
 use super::system::OwnProtocol;
-use super::{Answer, Id};
+use super::{Answer, Id, Request};
 use crate::plan::Plan;
 use crate::run::sight::position;
 use crate::system::{Described, Gist, View};
@@ -97,14 +98,15 @@ impl Host {
     }
 
     fn take_request(&mut self, ticket: RequestId, asking: Asking) {
-        let request = match asking {
-            Asking::Leader(request) | Asking::Any(request) => request,
+        let (id, call) = match asking {
+            Asking::Leader(request) | Asking::Any(request) => (request.id, Call::Request(request)),
+            Asking::Own(request) => (request.id, Call::Serve(request)),
             Asking::Order(fault, order) => return self.call(Call::Order(ticket, fault, order)),
         };
-        self.open.insert(request.id, ticket);
+        self.open.insert(id, ticket);
         match self.start {
-            Some(_) => self.call(Call::Request(request)),
-            None => self.context.wishes.push(Wish::Reply(request.id, Reply::Redirect(None))),
+            Some(_) => self.call(call),
+            None => self.context.wishes.push(Wish::Reply(id, Reply::Redirect(None))),
         }
     }
 
@@ -178,7 +180,7 @@ impl Process for Host {
 
 impl Described for Host {
     fn message(message: &Letter) -> impl fmt::Display {
-        shortened(&message.text)
+        shortened(&message.value.text)
     }
 
     fn request(asking: &Asking) -> impl fmt::Display {
@@ -186,12 +188,13 @@ impl Described for Host {
             Asking::Leader(request) | Asking::Any(request) => {
                 shortened(&format!("#{} {:?}", request.id.number, request.operation))
             }
+            Asking::Own(request) => shortened(&format!("#{} {:?}", request.id.number, request.value)),
             Asking::Order(_, order) => format!("order {order:?}"),
         }
     }
 
     fn reply(reply: &Reply) -> impl fmt::Display {
-        shortened(&format!("{reply:?}"))
+        if let Reply::Own(answer) = reply { shortened(&answer.text) } else { shortened(&format!("{reply:?}")) }
     }
 
     fn observation(report: &Report) -> impl fmt::Display {
@@ -244,7 +247,7 @@ impl Label for Letter {
 
 impl HashEncode for Letter {
     fn encode<S: Sink>(&self, sink: &mut S) {
-        sink.bytes(self.text.as_bytes());
+        sink.bytes(self.value.text.as_bytes());
     }
 }
 
@@ -252,8 +255,8 @@ impl HashEncode for Asking {
     fn encode<S: Sink>(&self, sink: &mut S) {
         match self {
             // The plan and the earlier answers decide the operation.
-            Self::Leader(request) | Self::Any(request) => {
-                [request.id.client, request.id.number].into_iter().for_each(|n| sink.u64(n))
+            Self::Leader(Request { id, .. }) | Self::Any(Request { id, .. }) | Self::Own(OwnRequest { id, .. }) => {
+                [id.client, id.number].into_iter().for_each(|n| sink.u64(n))
             }
             Self::Order(..) => sink.bytes(format!("{self:?}").as_bytes()),
         }

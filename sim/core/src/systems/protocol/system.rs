@@ -1,7 +1,7 @@
 //! A user's protocol as a system under test.
 //!
 //! A healed cluster must answer a write and a read that began after the healing, if its clients try any. Then no operation may stay
-//! open. Not here: the protocol's process (`node`), and its test target (`harness::protocol`).
+//! open. Not here: the protocol's process (`node`), and its test target (`target`).
 
 use std::sync::Arc;
 
@@ -13,26 +13,31 @@ use squall_checkers::violation::{Property, Violation};
 use squall_raft::membership::Configuration;
 use squall_raft::types::NodeId;
 
-use super::Capability;
-use super::caller::Client;
+use super::caller::{self, Client};
 use super::erased::{Claims, Code, Reply, Report, Running};
+use super::eventually::{self, Waiting};
 use super::node::{Config, Host};
 use super::raft::judge::RaftJudge;
 use super::raft::{demands, orders};
+use super::requests::AnyRequests;
+use super::rules::{Answers, Rules};
+use super::{Capability, model};
 use crate::plan::Plan;
+use crate::run::Options;
 use crate::run::clients::all::Clients;
 use crate::run::context::Context;
 use crate::run::faults::actions::Action;
+use crate::run::finish::search;
 use crate::run::options::How;
 use crate::run::settings::{self, SettingsError};
 use crate::run::sight::Sight;
 use crate::scenario::{Event, Mark, Nanos, What};
-use crate::system::{Abilities, At, Hooks, Judging, Notice, Proposal, Setup, Standing, System, words_of};
+use crate::system::{Abilities, At, Hooks, Judging, Notice, Proposal, Setup, Standing, System, WrongAnswer, words_of};
 use crate::systems::guard::Guard;
 use crate::world::{Observer, WorldEvent};
 
 /// The faults that no protocol meets. They need our engine's files, or damage that a journal cannot survive.
-const NEVER: [Capability; 7] = [
+const NEVER: [Capability; 8] = [
     Capability::LyingFsync,
     Capability::BitRot,
     Capability::RotAt,
@@ -40,32 +45,37 @@ const NEVER: [Capability; 7] = [
     Capability::Wipe,
     Capability::Renewal,
     Capability::Slip,
+    Capability::Deployment,
 ];
 
 /// The faults that only a Raft meets.
-const OF_RAFT: [Capability; 5] =
-    [Capability::MessageKinds, Capability::Campaign, Capability::HandOver, Capability::Members, Capability::Snapshot];
+const OF_RAFT: [Capability; 4] = [Capability::Campaign, Capability::HandOver, Capability::Members, Capability::Snapshot];
 
 /// A protocol, for the runs of one seed.
 #[derive(Clone)]
 pub struct OwnProtocol {
     pub(super) code: Arc<dyn Code>,
     pub(crate) claims: Claims,
+    pub(super) rules: Arc<Rules>,
+    /// Its own requests, if it takes no key-value operations.
+    pub(super) requests: Option<Arc<dyn AnyRequests>>,
     pub(crate) guard: Arc<Guard>,
 }
 
 impl OwnProtocol {
     pub(crate) fn new(name: &str, code: Arc<dyn Code>) -> Self {
-        Self { claims: code.claims(), code, guard: Guard::new(name) }
+        Self { claims: code.claims(), code, rules: Arc::default(), requests: None, guard: Guard::new(name) }
     }
 
     /// The same protocol with a guard of its own.
     pub(crate) fn anew(&self) -> Self {
-        Self::new(&self.guard.name, Arc::clone(&self.code))
+        Self { guard: Guard::new(&self.guard.name), ..self.clone() }
     }
 
     pub(crate) fn cannot(&self) -> Vec<Capability> {
-        [&NEVER[..], if self.claims.is_raft { &[] } else { &OF_RAFT }, self.claims.cannot].concat()
+        let Claims { is_raft, kinds, cannot, .. } = self.claims;
+        let of_kinds: &[_] = if is_raft || !kinds.is_empty() { &[] } else { &[Capability::MessageKinds] };
+        [&NEVER[..], of_kinds, if is_raft { &[] } else { &OF_RAFT }, cannot].concat()
     }
 }
 
@@ -74,6 +84,7 @@ impl OwnProtocol {
 pub struct Judge {
     pub(super) sight: Sight,
     pub(super) raft: RaftJudge,
+    pub(super) waiting: Waiting,
     guard: Arc<Guard>,
 }
 
@@ -96,7 +107,10 @@ impl Observer<Host> for Judge {
                 Report::Role(role, epoch)
                     if sight.cluster.get(node).is_some_and(|view| (view.role, view.term) == (role, epoch)) => {}
                 Report::Role(role, epoch) => sight.became(node, epoch, role),
-                Report::Mark(name) => _ = self.guard.marks().insert(name.to_owned()),
+                Report::Mark(name) => {
+                    self.guard.marks().insert(name.to_owned());
+                    sight.happened_with(Event::Mark, name, node);
+                }
                 Report::Raft(fact) => self.raft.reported(at(id), fact, sight),
                 Report::Failed(ref error) => {
                     sight
@@ -106,16 +120,22 @@ impl Observer<Host> for Judge {
             WorldEvent::Killed { node, .. } | WorldEvent::PowerLost { node, .. } | WorldEvent::Halted { node, .. } => {
                 self.raft.stopped(at(node), sight);
             }
-            WorldEvent::Sent { from, message, .. } if message.kind == "snapshot" => {
-                sight.happened(Event::SnapshotPartSent, from.0)
-            }
-            WorldEvent::Delivered { to, message, .. } if message.kind == "snapshot" => {
-                sight.happened(Event::SnapshotPartReceived, to.0);
+            WorldEvent::Sent { from, message, .. } => passed(sight, from, message.kind, (Event::Sent, Event::SnapshotPartSent)),
+            WorldEvent::Delivered { to, message, .. } => {
+                passed(sight, to, message.kind, (Event::Received, Event::SnapshotPartReceived))
             }
             _ => {}
         }
         self.sight.event(at_ns, &event);
     }
+}
+
+/// Tells the triggers of one end of a message. The second event is that of a Raft's snapshot.
+fn passed(sight: &mut Sight, node: NodeId, kind: &'static str, events: (Event, Event)) {
+    if kind == "snapshot" {
+        sight.happened(events.1, node.0);
+    }
+    sight.happened_with(events.0, kind, node.0);
 }
 
 impl System for OwnProtocol {
@@ -131,7 +151,7 @@ impl System for OwnProtocol {
         ignored.extend(
             plan.engine.changed().into_iter().filter(|name| *name != "election_timeout" && !self.claims.settings.contains(name)),
         );
-        ignored.extend((self.claims.is_raft && demands::end_partial_faults(&mut plan)).then_some("permanent"));
+        ignored.extend((self.claims.is_raft && crate::systems::raft::end_partial_faults(&mut plan)).then_some("permanent"));
         let (ids, plan) = (Arc::<[u64]>::from(self.claims.ids.draw(plan.seed, plan.nodes)), Arc::new(plan));
         let config = |me| Config { protocol: self.clone(), me, ids: Arc::clone(&ids), plan: Arc::clone(&plan) };
         let nodes = (1..).map(NodeId).zip(ids.iter().copied().map(config)).collect();
@@ -142,6 +162,7 @@ impl System for OwnProtocol {
         let judge = |protocol: &Self, plan: &Plan, watch| Judge {
             sight: Sight::new(plan, watch),
             raft: RaftJudge::new(plan.nodes),
+            waiting: Waiting::default(),
             guard: Arc::clone(&protocol.guard),
         };
         Ok(Setup {
@@ -158,15 +179,32 @@ impl System for OwnProtocol {
     }
 
     fn spec(&self) -> Option<Kv> {
-        Some(Kv)
+        (matches!(self.rules.answers, Answers::KeyValue) && self.rules.checks.is_empty()).then_some(Kv)
+    }
+
+    fn judge_history(&self, _: &Judge, clients: &Clients<Self>) -> Option<WrongAnswer> {
+        let (calls, history) = (caller::calls(clients), clients.history().iter());
+        for (name, holds) in &self.rules.checks {
+            if let Err(why) = self.guard.call("in a rule of `check`", || holds(&[], &calls)) {
+                return Some((Violation::new(Property::StateMachineSafety, format!("{name} does not hold:\n  {why}")), None));
+            }
+        }
+        match &self.rules.answers {
+            Answers::KeyValue => search(&Kv, history.cloned().collect(), Options::default().search_max),
+            Answers::Own(own) => {
+                let reads = Vec::from_iter(history.map(|operation| matches!(operation.input, Input::Get { .. })));
+                model::judge(&**own, &self.guard, calls, &reads)
+            }
+            Answers::Any => None,
+        }
     }
 
     fn operation_words(&self, input: &Input, output: Option<&Output>) -> String {
-        words_of(&Kv, input, output)
+        if self.requests.is_some() { caller::own_words(input, output) } else { words_of(&Kv, input, output) }
     }
 
     fn history_text(&self, _: &Judge, clients: &Clients<Self>) -> Option<String> {
-        let history = History::new(clients.history().iter().cloned().collect()).ok()?;
+        let history = History::new(clients.history().iter().cloned().collect()).ok().filter(|_| self.requests.is_none())?;
         Some(jsonl::write(&Kv, "kv", &history, &vec![None; clients.history().len()]))
     }
 }
@@ -175,7 +213,10 @@ impl Hooks<Self> for OwnProtocol {
     fn notice(&mut self, cx: &mut Context<'_, Self>, notice: Notice<'_, Self>) {
         match notice {
             Notice::Stepped => {
-                let found = judge_nodes(self, cx, 1, Vec::with_capacity(8)).err();
+                let mut found = None;
+                with_nodes(cx, &|_| true, &mut |nodes| {
+                    found = self.guard.call("in `invariant`", || self.code.invariant(nodes)).err()
+                });
                 cx.judge.sight.found_by("invariant", found.map(|found| Violation::new(Property::StateMachineSafety, found)));
             }
             Notice::FaultActs(Action::Order { fault, to, order }) => orders::give(self, cx, (*fault, *to, order)),
@@ -190,6 +231,7 @@ impl Hooks<Self> for OwnProtocol {
     fn agrees(&mut self, cx: &mut Context<'_, Self>, proposal: Proposal<'_>) -> bool {
         match proposal {
             Proposal::StopClients => unserved(cx).is_none() || cx.clients.iter().all(crate::run::clients::Client::is_finished),
+            Proposal::End { .. } => self.rules.eventually.is_empty() || eventually::hold(self, cx),
             _ => true,
         }
     }
@@ -226,22 +268,33 @@ impl Hooks<Self> for OwnProtocol {
     }
 }
 
-/// Checks the protocol's invariant. An arena lends one node at a time, so this collects them from the number `next` on by recursion.
-fn judge_nodes(
-    protocol: &OwnProtocol,
+type Look<'a> = dyn FnMut(&[(u64, &dyn Running)]) + 'a;
+
+/// Lends all running nodes whose numbers are chosen, each behind its id.
+pub(super) fn with_nodes(cx: &Context<'_, OwnProtocol>, is_chosen: &dyn Fn(u64) -> bool, look: &mut Look<'_>) {
+    collect_nodes(cx, is_chosen, 1, Vec::with_capacity(8), look);
+}
+
+/// An arena lends one node at a time, so this collects them from the number `next` on by recursion.
+fn collect_nodes(
     cx: &Context<'_, OwnProtocol>,
+    is_chosen: &dyn Fn(u64) -> bool,
     next: u64,
     mut before: Vec<(u64, &dyn Running)>,
-) -> Result<(), String> {
+    look: &mut Look<'_>,
+) {
     if next > cx.plan.nodes {
-        return protocol.guard.call("in `invariant`", || protocol.code.invariant(&before));
+        return look(&before);
     }
     let with_it = |host: &Host| {
-        let (node, mut all) = (host.node()?, std::mem::take(&mut before));
+        let (node, mut all) = (host.node().filter(|_| is_chosen(next))?, std::mem::take(&mut before));
         all.push((host.id(), node));
-        Some(judge_nodes(protocol, cx, next + 1, all))
+        collect_nodes(cx, is_chosen, next + 1, all, look);
+        Some(())
     };
-    cx.with_process(NodeId(next), with_it).flatten().unwrap_or_else(|| judge_nodes(protocol, cx, next + 1, before))
+    if cx.with_process(NodeId(next), with_it).flatten().is_none() {
+        collect_nodes(cx, is_chosen, next + 1, before, look);
+    }
 }
 
 /// The first answer that the clients of a healed cluster lack, in words, behind its demand if any cluster has that one.

@@ -22,6 +22,11 @@ impl Logs {
         self.0.get(position(node)).map_or(0, |log| log.len() as u64)
     }
 
+    /// Returns whether a node's log is known to have another hash at an index.
+    pub fn contradicts(&self, node: u64, index: u64, hash: u64) -> bool {
+        self.0[position(node)].get(position(index)).is_some_and(|(_, own)| ![0, hash].contains(own))
+    }
+
     #[inline(always)] // The caller knows the kind of the observation, so a single arm remains.
     pub fn see(&mut self, seen: &Observation, sight: &mut Sight) {
         match *seen {

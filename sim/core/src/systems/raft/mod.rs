@@ -11,7 +11,9 @@ use squall_raft::observation::RoleKind;
 
 use self::logs::Logs;
 use self::own_terms::OwnTerms;
+use crate::plan::{Ends, Plan};
 use crate::run::sight::Sight;
+use crate::scenario::What;
 use crate::system::{At, Check, checks};
 
 checks! {
@@ -61,4 +63,11 @@ pub(crate) const fn role_of(role: RoleKind) -> Role {
         RoleKind::Candidate => Role::Candidate,
         RoleKind::Leader => Role::Leader,
     }
+}
+
+/// Lets permanent faults end with the safety phase, unless they keep nodes down. Raft itself promises no progress beside a node that
+/// is only half there. Returns whether the plan had such a fault.
+pub(crate) fn end_partial_faults(plan: &mut Plan) -> bool {
+    let partial = plan.faults.iter_mut().filter(|fault| !matches!(fault.what, What::Kill(_) | What::PowerLoss(_)));
+    partial.filter(|fault| fault.ends == Ends::Never).map(|fault| fault.ends = Ends::WithPhase).count() > 0
 }

@@ -27,6 +27,7 @@ use crate::plan::Plan;
 use crate::run::clients::ClientAction;
 use crate::run::context::Context;
 use crate::run::settings::SettingsError;
+use crate::scenario::Capability;
 use crate::system::{Abilities, Hooks, Notice, Proposal, Setup, Standing};
 
 /// The kind of the alarm at which the operator looks after a node that has lost its disk. Traces contain it.
@@ -110,7 +111,7 @@ impl<S: Subject> EngineHooks<S> {
             settings: crate::run::settings::world(&plan),
             driver: Some(settings::driver(&plan)),
             cluster_clients: plan.clients.iter().map(|client| client.id).filter(of_cluster).collect(),
-            cannot: Vec::new(),
+            cannot: vec![Capability::Deployment],
             ignored: if abilities.has_driver { Vec::new() } else { plan.engine.changed_in_driver() },
             plan,
         })

@@ -1,6 +1,6 @@
 //! Our engine as a system under test, with any [`Subject`] as its state machine.
 //!
-//! Only code below this module knows the engine's nodes, messages and files.
+//! Only this module and [`super::handle`] know the engine's nodes, messages and files.
 //!
 //! | module | job |
 //! | --- | --- |
@@ -17,7 +17,7 @@ mod audits;
 mod caller;
 #[cfg(test)]
 mod causes_tests;
-mod checks;
+pub(super) mod checks;
 mod databases;
 mod drills;
 mod history;
@@ -32,7 +32,7 @@ pub(crate) mod operator;
 pub mod settings;
 mod starts;
 pub mod subject;
-mod survey;
+pub(super) mod survey;
 mod view;
 pub(crate) mod words;
 
@@ -52,7 +52,6 @@ use crate::run::clients::all::Clients;
 use crate::run::options::How;
 use crate::run::settings::SettingsError;
 use crate::run::{Options, Run};
-use crate::runner::system::AnySystem;
 use crate::system::{Abilities, InArena, Setup, Survey, System, WrongAnswer, words_of};
 use crate::world::{Observer, World};
 
@@ -95,6 +94,10 @@ impl<S: Subject> System for S {
     type Judge = Judge;
     type Hooks = EngineHooks<S>;
 
+    fn for_run(&self, _: &Plan) -> Self {
+        self.for_one_run()
+    }
+
     fn set_up(&self, plan: Arc<Plan>, how: How, arena: Abilities) -> Result<Setup<S>, SettingsError> {
         let change = |_: u64, config: &mut Config| {
             #[cfg(feature = "mutants")]
@@ -133,13 +136,6 @@ impl<S: Subject> System for S {
     }
 
     fn survey(plan: &Plan) -> Survey<Self::Process> {
-        survey::of(plan)
+        survey::of(plan, |observation| Some(observation))
     }
-}
-
-/// The engine with the bundled key-value store.
-#[must_use]
-#[inline(never)] // Otherwise each caller would compile the runs again, at its own level of optimisation.
-pub fn key_value() -> &'static dyn AnySystem {
-    &subject::KvSubject
 }

@@ -59,13 +59,18 @@ pub fn members(plan: &Plan) -> Result<Configuration, ConfigurationError> {
 pub fn engine(plan: &Plan, node: u64) -> Result<Config, SettingsError> {
     let members = members(plan)?;
     let mut config = Config::new(cluster(plan), NodeId(node), members);
-    plan.engine.set(&mut config);
-    let place = usize::try_from(node).unwrap_or_default().wrapping_sub(1);
-    let priority = plan.priorities.get(place).and_then(|priority| u8::try_from(*priority).ok());
-    config.elections.priority = priority.unwrap_or(PRIORITY_MAX);
+    tune(plan, node, &mut config);
     config.initialize = true;
     config.validate()?;
     Ok(config)
+}
+
+/// Changes the settings that a plan has for a node.
+pub(crate) fn tune(plan: &Plan, node: u64, config: &mut Config) {
+    plan.engine.set(config);
+    let place = usize::try_from(node).unwrap_or_default().wrapping_sub(1);
+    let priority = plan.priorities.get(place).and_then(|priority| u8::try_from(*priority).ok());
+    config.elections.priority = priority.unwrap_or(PRIORITY_MAX);
 }
 
 /// The driver's limits.

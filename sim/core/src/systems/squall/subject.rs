@@ -25,6 +25,13 @@ pub trait Subject: Clone + Send + 'static {
     /// The state machine before the first command.
     fn machine(&self) -> Self::Machine;
 
+    /// A copy that shares no state with other runs.
+    #[doc(hidden)]
+    #[must_use]
+    fn for_one_run(&self) -> Self {
+        self.clone()
+    }
+
     /// An empty state machine that [persists](StateMachine::persist) its state, for runs with the setting `database`. The default is
     /// [`Self::machine`].
     fn database(&self) -> Self::Machine {

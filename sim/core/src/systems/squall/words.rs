@@ -3,9 +3,11 @@
 //! Not here: the lines of a trace ([`crate::run::text`]), and the state of a node ([`super::view`]).
 
 use std::fmt;
+use std::sync::OnceLock;
 
 use bytes::Bytes;
 use squall_raft::applier::StateMachine;
+use squall_raft::applier::erased::AnyMachine;
 use squall_raft::message::{Body, Message};
 use squall_raft::node::Node;
 use squall_raft::node::request::{Reply, Request};
@@ -20,6 +22,16 @@ use crate::world::WorldEvent;
 
 /// The most bytes of a payload that are shown.
 const PAYLOAD_SHOWN: usize = 48;
+
+/// The texts of a user's commands, answers and states.
+pub(crate) trait OwnWords: Send + Sync {
+    fn command(&self, bytes: &[u8]) -> Option<String>;
+    fn answer(&self, bytes: &Bytes) -> Option<String>;
+    fn state(&self, machine: &AnyMachine) -> Option<String>;
+}
+
+/// A program tests one system, and the released functions that write events take no such argument.
+pub(crate) static OWN_WORDS: OnceLock<Box<dyn OwnWords>> = OnceLock::new();
 
 impl<M: StateMachine> Described for Node<M> {
     fn message(message: &Message) -> impl fmt::Display {
@@ -64,7 +76,8 @@ impl<M: StateMachine> Described for Node<M> {
     }
 
     fn view(&self, now: Option<LocalTime>) -> Option<View> {
-        super::view::of(self, now)
+        let state = OWN_WORDS.get().and_then(|own| own.state(self.applier()?.machine().wrapped()?));
+        Some(super::view::of(self, now)?.with_state(state))
     }
 
     fn meaning(message: &Message) -> Meaning {
@@ -117,6 +130,20 @@ pub fn name<S: StateMachine>(event: &WorldEvent<'_, Node<S>>) -> String {
 /// Bytes of a client. Long ones are cut: the beginning tells values apart.
 struct Payload<'a>(&'a Bytes);
 
+/// A payload in the user's words. Beside those, the engine's own payloads show only their length.
+fn payload(bytes: &Bytes, words: fn(&dyn OwnWords, &Bytes) -> Option<String>) -> String {
+    let Some(own) = OWN_WORDS.get() else { return Payload(bytes).to_string() };
+    words(&**own, bytes).map_or_else(|| format!("({} bytes)", bytes.len()), |text| format!("`{text}`"))
+}
+
+fn command_text(bytes: &Bytes) -> String {
+    payload(bytes, |own, bytes| own.command(bytes))
+}
+
+fn answer_text(bytes: &Bytes) -> String {
+    payload(bytes, |own, bytes| own.answer(bytes))
+}
+
 impl fmt::Display for Payload<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self(bytes) = self;
@@ -128,31 +155,35 @@ impl fmt::Display for Payload<'_> {
     }
 }
 
-struct Requested<'a>(&'a Request);
+pub(crate) struct Requested<'a>(pub &'a Request);
 
 impl fmt::Display for Requested<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Request::Register => f.write_str("register"),
             Request::Command { session, sequence, command, .. } => {
-                write!(f, "session {session} command {sequence} {}", Payload(command))
+                write!(f, "session {session} command {sequence} {}", command_text(command))
             }
-            Request::Query { query } => write!(f, "query {}", Payload(query)),
+            Request::Query { query } => write!(f, "query {}", command_text(query)),
+            Request::LeaseQuery { query } if OWN_WORDS.get().is_some() => write!(f, "lease query {}", command_text(query)),
+            Request::FollowerQuery { query } if OWN_WORDS.get().is_some() => write!(f, "follower query {}", command_text(query)),
+            Request::LocalQuery { query } if OWN_WORDS.get().is_some() => write!(f, "local query {}", command_text(query)),
             Request::Campaign => f.write_str("campaign"),
             other => write!(f, "{other:?}"),
         }
     }
 }
 
-struct Answered<'a>(&'a Reply);
+pub(crate) struct Answered<'a>(pub &'a Reply);
 
 impl fmt::Display for Answered<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Reply::Registered { session } => write!(f, "session {session}"),
-            Reply::Applied { index, output } => write!(f, "applied at {index}: {}", Payload(output)),
-            Reply::Answered { applied, output } => write!(f, "read at {applied}: {}", Payload(output)),
+            Reply::Applied { index, output } => write!(f, "applied at {index}: {}", answer_text(output)),
+            Reply::Answered { applied, output } => write!(f, "read at {applied}: {}", answer_text(output)),
             Reply::Refused(why) => write!(f, "refused: {why:?}"),
+            Reply::SnapshotBytes(bytes) => write!(f, "{} bytes of a snapshot", bytes.len()),
             Reply::Unknown => f.write_str("unknown"),
             Reply::SessionExpired => f.write_str("session expired"),
             Reply::Forgotten => f.write_str("forgotten"),

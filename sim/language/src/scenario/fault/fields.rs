@@ -1,6 +1,6 @@
 //! A visitor for the fields of a fault. The check, the draw and the replacement of targets use it.
 
-use super::{Cut, MessageKind, OpKind, Target, What};
+use super::{Cut, Join, MessageKind, OpKind, Target, What};
 use crate::scenario::range::{Bound, Range};
 
 /// Visits the fields of a fault, to check them, to draw them, or to replace targets.
@@ -32,6 +32,9 @@ pub trait Fields {
 
     /// Kinds of messages without duplicates. If there are none, they are drawn.
     fn messages(&mut self, name: &'static str, kinds: &mut Vec<MessageKind>) {}
+
+    /// Ways to join, of which one is drawn.
+    fn ways(&mut self, name: &'static str, ways: &mut Vec<Join>) {}
 
     /// An operator's order within this fault.
     fn order(&mut self, _name: &'static str, order: &mut What)

@@ -10,6 +10,12 @@ use crate::scenario::lists;
 use crate::scenario::path::{Path, Problems};
 
 impl What {
+    /// The kinds that [`Self::Anything`] stands for. Those of a deployment follow them in the table.
+    #[doc(hidden)]
+    pub fn bare_kinds() -> impl Iterator<Item = &'static str> {
+        Self::KINDS.into_iter().take_while(|kind| *kind != Self::Anything(Target::Any).kind())
+    }
+
     /// The general forms of all kinds of faults, with [`Target::Met`] as their target.
     pub(crate) fn general() -> &'static [Self] {
         static FORMS: LazyLock<Vec<What>> = LazyLock::new(|| {
@@ -45,8 +51,8 @@ mod tests {
     #[test]
     fn every_kind_has_a_general_form_that_fits_three_nodes() {
         let forms = What::general_for(&Target::Any, 3);
-        let missing: Vec<_> = What::KINDS.into_iter().filter(|kind| forms.iter().all(|form| form.kind() != *kind)).collect();
-        assert_eq!((forms.len(), missing), (What::GENERAL.len(), vec!["anything"]));
+        let missing: Vec<_> = What::bare_kinds().filter(|kind| forms.iter().all(|form| form.kind() != *kind)).collect();
+        assert_eq!((forms.len(), missing), (What::GENERAL.len(), vec![]));
         assert!(What::general_for(&Target::Any, 1).iter().all(|form| !matches!(form, What::Cut(_))));
     }
 }

@@ -9,15 +9,19 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use squall_raft::message::Body;
 
 use crate::scenario::error::suggest;
+use crate::scenario::vocabulary::Vocabulary;
+
+/// The kinds of those packets between handles that begin with no message. Shrinking may name them.
+const PACKET_KINDS: [&str; 6] = ["connect", "accept", "data", "close", "retransmit", "reset"];
 
 /// A kind of message between nodes, such as `"vote"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MessageKind(&'static str);
 
 impl MessageKind {
-    /// Every kind, in the order of the engine's table.
+    /// Every kind, in the order of the engine's table. The test target of a protocol that lists its own kinds has those instead.
     pub fn all() -> impl ExactSizeIterator<Item = Self> {
-        Body::KINDS.iter().map(|name| Self(name))
+        Vocabulary::with_kinds().map_or(Body::KINDS, |own| own.kinds).iter().map(|name| Self(name))
     }
 
     /// The kind of this name.
@@ -67,24 +71,29 @@ impl Visitor<'_> for MessageKindVisitor {
     }
 
     fn visit_str<E: de::Error>(self, name: &str) -> Result<MessageKind, E> {
-        MessageKind::from_name(name).ok_or_else(|| E::invalid_value(Unexpected::Str(name), &&*expected(name)))
+        MessageKind::from_name(name).ok_or_else(|| E::invalid_value(Unexpected::Str(name), &&*expected_kind(name)))
     }
 }
 
-/// Checks that faults of single messages name kinds of our engine. A protocol may have any kinds.
+/// Checks that faults of single messages name known kinds. A protocol that lists none may have any.
 #[doc(hidden)]
 pub fn check_kinds<'a>(faults: impl Iterator<Item = &'a super::What>) -> Result<(), crate::scenario::Invalid> {
-    for (n, what) in faults.enumerate() {
+    let faults = Vec::from_iter(faults);
+    let has_packets = faults.iter().any(|what| what.is_of_deployment());
+    for (n, what) in faults.into_iter().enumerate() {
         if let super::What::Message { kind: Some(kind), .. } = what
+            && !(has_packets && PACKET_KINDS.contains(&kind.as_str()))
             && MessageKind::from_name(kind).is_none()
         {
             let path = crate::scenario::Path::new().field("faults").item(n).field("what").field("kind");
-            return Err(crate::scenario::Invalid { path, found: format!("{kind:?}"), expected: expected(kind) });
+            return Err(crate::scenario::Invalid { path, found: format!("{kind:?}"), expected: expected_kind(kind) });
         }
     }
     Ok(())
 }
 
-fn expected(found: &str) -> String {
-    format!("a kind of message: {}{}", names(), suggest(found, MessageKind::all().map(MessageKind::name)))
+pub(crate) fn expected_kind(found: &str) -> String {
+    let is_unlisted = Vocabulary::installed().is_some_and(|own| own.kinds.is_empty());
+    let own = if is_unlisted { ", or one that the protocol lists in `KINDS`" } else { "" };
+    format!("a kind of message: {}{own}{}", names(), suggest(found, MessageKind::all().map(MessageKind::name)))
 }

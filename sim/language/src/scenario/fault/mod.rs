@@ -6,9 +6,11 @@
 
 mod columns;
 mod cut;
+pub(crate) mod deployment;
 mod disk;
 mod fields;
 mod general;
+mod life;
 mod message_kind;
 mod mishap;
 mod target;
@@ -17,19 +19,22 @@ mod when;
 use serde::{Deserialize, Serialize};
 
 pub use self::cut::Cut;
+pub use self::deployment::{Defect, Join};
 pub use self::disk::{DiskFailure, OpKind};
 #[doc(hidden)]
 pub use self::fields::Fields;
 pub use self::message_kind::MessageKind;
 #[doc(hidden)]
 pub use self::message_kind::check_kinds;
+pub(crate) use self::message_kind::expected_kind;
 pub use self::mishap::Mishap;
 pub use self::target::Target;
 pub use self::when::{Event, When};
 use super::capability::Capability;
-use super::check::{LATENCY_MAX, MILLION, OFFSET_MAX, RATE_PPM, SAFETY_MAX};
+use super::check::{LATENCY_MAX, MILLION, NODES_MAX, OFFSET_MAX, RATE_PPM, SAFETY_MAX};
 use super::nanos::Nanos;
 use super::range::{Range, given};
+use crate::plan::short::is_default;
 
 /// The part of the system that a fault hits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,7 +63,7 @@ pub enum Quiet {
     NoRequests,
 }
 
-columns::faults! {
+life::faults_with_life! {
     /// The process dies and is restarted at the end. Its writes survive in the page cache.
     Kill(Target) = ["kill"] in Process {
         Self::Kill(who) => {
@@ -786,7 +791,7 @@ columns::faults! {
         #[serde(default, skip_serializing_if = "Option::is_none", with = "given")]
         kind: Option<String>,
         /// The number of such messages that pass first.
-        #[serde(default, skip_serializing_if = "crate::plan::short::is_default")]
+        #[serde(default, skip_serializing_if = "is_default")]
         skip: Range<u64>,
         /// Its fate.
         fate: Mishap,
@@ -822,7 +827,7 @@ columns::faults! {
         }
     }
 
-    /// A fault of any other kind, drawn for each occurrence. A plan has the drawn fault.
+    /// A fault of any kind above, drawn for each occurrence. A plan has the drawn fault.
     Anything(Target) = ["anything"] in Process {
         Self::Anything(who) => {
             kind: "anything",

@@ -16,17 +16,24 @@ macro_rules! events {
             $($(#[$doc])* $name,)+
             /// Any other event, drawn for each occurrence of the fault. A plan has the drawn event.
             Anything,
+            /// The node of a user's protocol sent a message. [`Target::With`] names its kind.
+            Sent,
+            /// The node of a user's protocol handled a message. [`Target::With`] names its kind.
+            Received,
+            /// The node of a user's protocol reached a mark. [`Target::With`] names it.
+            Mark,
         }
 
         impl Event {
-            /// Every event that can happen.
+            /// Every event that can happen in the engine.
             pub const ALL: [Self; [$($common),+].len()] = [$(Self::$name,)+];
 
             /// A rough number of its occurrences for each one of a rare event.
             pub(crate) const fn commonness(self) -> u64 {
                 match self {
                     $(Self::$name => $common,)+
-                    Self::Anything => 1,
+                    Self::Anything | Self::Mark => 1,
+                    Self::Sent | Self::Received => 6,
                 }
             }
         }

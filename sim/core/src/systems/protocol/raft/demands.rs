@@ -6,10 +6,8 @@ use squall_checkers::liveness::Demand;
 use squall_raft::types::NodeId;
 
 use super::reports::Nodes;
-use crate::plan::{Ends, Plan};
 use crate::protocol::system::OwnProtocol;
 use crate::run::context::Context;
-use crate::scenario::What;
 
 /// The running nodes whose logs are the most up to date.
 fn newest(cx: &Context<'_, OwnProtocol>) -> impl Iterator<Item = u64> {
@@ -72,11 +70,4 @@ pub(crate) fn is_catching_up(cx: &Context<'_, OwnProtocol>, bound_ns: u64) -> bo
     let (now_ns, engine) = (cx.now_ns(), &cx.plan.engine);
     now_ns - cx.judge.raft.applied_at_ns < 10 * engine.election_timeout.high.0 + engine.apply_time.high.0
         && now_ns - cx.healing().at_ns < bound_ns.saturating_mul(5)
-}
-
-/// Lets permanent faults end with the safety phase, unless they keep nodes down. Raft itself promises no progress beside a node that
-/// is only half there. Returns whether the plan had such a fault.
-pub(crate) fn end_partial_faults(plan: &mut Plan) -> bool {
-    let partial = plan.faults.iter_mut().filter(|fault| !matches!(fault.what, What::Kill(_) | What::PowerLoss(_)));
-    partial.filter(|fault| fault.ends == Ends::Never).map(|fault| fault.ends = Ends::WithPhase).count() > 0
 }

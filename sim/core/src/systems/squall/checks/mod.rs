@@ -32,6 +32,7 @@ use squall_raft::process::DiskOp;
 use squall_raft::store::snapshot::SnapshotHeader;
 use squall_raft::types::{LogId, SessionId};
 
+pub(crate) use self::changes::Changes;
 use super::judge::Nodes;
 use crate::plan::Plan;
 use crate::run::sight::{Sight, position};
@@ -108,7 +109,7 @@ pub(crate) struct Known<'a> {
 checks! {
     /// The checks whose counts others read. They come first.
     Counts judge Fact<'_>, knowing () {
-        changes: changes::Changes,
+        changes: Changes,
         pipelines: pipelines::Pipelines,
         quorums: quorums::Quorums,
     }
@@ -139,7 +140,7 @@ checks! {
 /// Both lists, before the first fact.
 pub(super) fn of(plan: &Plan) -> (Counts, Checks) {
     let counts = Counts {
-        changes: changes::Changes::new(plan.nodes),
+        changes: Changes::new(plan.nodes),
         pipelines: pipelines::Pipelines::new(plan),
         quorums: quorums::Quorums::new(plan),
     };

@@ -1,14 +1,15 @@
-//! The marks of our engine that need a record of earlier events.
+//! The marks of our engine, for bare nodes and for handles.
 //!
-//! Not here: the marks of any system ([`crate::run::sight::marks`]), and those that a single report shows (`reports`).
+//! Not here: the marks of any system ([`crate::run::sight::marks`]), and those of events for triggers (`reports`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use squall_raft::limit::Limit;
 use squall_raft::message::{Body, Message};
+use squall_raft::observation::{Observation, Refusal};
 
 use crate::run::sight::marks::Marks;
-use crate::run::sight::position;
+use crate::run::sight::{Sight, position};
 use crate::scenario::Mark;
 
 /// The records behind these marks.
@@ -45,14 +46,58 @@ impl EngineMarks {
         }
     }
 
+    /// Counts the marks of an observation that is no event for triggers.
+    pub fn observed(&mut self, node: u64, observation: &Observation, sight: &mut Sight) {
+        let marks = &mut sight.marks;
+        match *observation {
+            Observation::SessionDeduplicated { session, sequence, .. } => self.deduplicated(session.0, sequence, marks),
+            Observation::LimitBound { limit } => self.limit_bound(limit, marks),
+            Observation::Refused { reason } => {
+                marks.hit_if(reason == Refusal::LeaderIsAlive, Mark::VoteRequestIgnored);
+                marks.hit_if(reason == Refusal::JustStarted, Mark::GrantWithheldAfterStart);
+            }
+            Observation::ReadsServed { .. } => marks.hit(Mark::ReadConfirmedByRound),
+            Observation::ForwardSettled { .. } => marks.hit(Mark::ForwardSettled),
+            Observation::Batched { .. } => marks.hit(Mark::ProposalsBatched),
+            Observation::Fetched { .. } => marks.hit(Mark::EntriesReadBack),
+            Observation::RotFound { .. } => marks.hit(Mark::RotFoundByReading),
+            Observation::ReadByLease { .. } => marks.hit(Mark::ReadByLease),
+            Observation::ReadAtFollower { .. } => marks.hit(Mark::ReadAtFollower),
+            Observation::Busy => marks.hit(Mark::Busy),
+            Observation::QuorumLost { .. } => marks.hit(Mark::LeaderLostQuorum),
+            Observation::LeaderDiskStalled { .. } => marks.hit(Mark::LeaderDiskStalled),
+            Observation::CampaignWithheld { .. } => marks.hit(Mark::CampaignWithheld),
+            Observation::CampaignOrdered { .. } => marks.hit(Mark::OperatorCampaigned),
+            Observation::SessionsExpired { .. } => marks.hit(Mark::SessionExpired),
+            Observation::SnapshotDropped { .. } => marks.hit(Mark::SnapshotDropped),
+            Observation::Restored { .. } if sight.recovered.contains(&node) => marks.hit(Mark::RestoredFromSnapshot),
+            Observation::Restored { .. } => marks.hit_if(sight.disks.is_broken(node), Mark::DamageReplaced),
+            // Only the checks care for these.
+            Observation::FollowerLostEntries { .. }
+            | Observation::Repaired { .. }
+            | Observation::Admitted { .. }
+            | Observation::StateLost { .. }
+            | Observation::EntriesLost { .. }
+            | Observation::ReplicasDiffer { .. }
+            // A halt is judged when it happens. The others are warnings for operators.
+            | Observation::MemberRefused { .. }
+            | Observation::FolderRefused { .. }
+            | Observation::FirstMembersKept
+            | Observation::FoundingTakenOver { .. }
+            | Observation::OtherFirstMembers { .. }
+            | Observation::RenewalMissing { .. } => {}
+            other => unreachable!("found {other:?}, expected an observation that the judge knows"),
+        }
+    }
+
     /// Records that a command of a session arrived again.
-    pub fn deduplicated(&self, session: u64, sequence: u64, marks: &mut Marks) {
+    fn deduplicated(&self, session: u64, sequence: u64, marks: &mut Marks) {
         marks.hit(Mark::CommandDeduplicated);
         marks.hit_if(self.late.contains(&(session, sequence)), Mark::LateDuplicateRefused);
     }
 
     /// Records that a limit begins to bind.
-    pub fn limit_bound(&mut self, limit: Limit, marks: &mut Marks) {
+    fn limit_bound(&mut self, limit: Limit, marks: &mut Marks) {
         if let Some(mark) = *self.of_limits.entry(limit).or_insert_with(|| mark_of(limit)) {
             marks.hit(mark);
         }

@@ -27,8 +27,9 @@ use squall_raft::store::format::SegmentId;
 use squall_raft::types::{Incarnation, LogId, NodeId};
 
 use self::admissions::Admissions;
-use self::marks::EngineMarks;
+pub(crate) use self::marks::EngineMarks;
 use self::shadow::ShadowLog;
+pub(crate) use self::triggers::begins_snapshot;
 use super::checks::{self, Asker, Checks, Counts, Fact, Known};
 use super::settings;
 use crate::arena::{DriverLimits, Watch};
@@ -352,6 +353,6 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
 }
 
 /// True if a new segment gets its name, and it is not the first one of a log.
-fn is_rotation(what: &DiskOp) -> bool {
+pub(crate) fn is_rotation(what: &DiskOp) -> bool {
     matches!(what, DiskOp::Rename { to, .. } if SegmentId::parse(to).is_some_and(|segment| segment.base.0 > 1))
 }

@@ -4,7 +4,7 @@
 
 use squall_checkers::raft::Observation as Seen;
 use squall_raft::greeting::Objection;
-use squall_raft::observation::{Observation, Refusal, RoleKind};
+use squall_raft::observation::{Observation, RoleKind};
 use squall_raft::types::{LogIndex, SessionId};
 
 use super::{Fact, Judge, position};
@@ -127,59 +127,22 @@ impl Judge {
     }
 
     fn mark(&mut self, at @ At { node, .. }: At, observation: &Observation) {
-        let marks = &mut self.sight.marks;
+        self.marks.observed(node, observation, &mut self.sight);
         match *observation {
-            Observation::SessionDeduplicated { session, sequence, .. } => self.marks.deduplicated(session.0, sequence, marks),
-            Observation::LimitBound { limit } => self.marks.limit_bound(limit, marks),
-            Observation::Refused { reason } => {
-                marks.hit_if(reason == Refusal::LeaderIsAlive, Mark::VoteRequestIgnored);
-                marks.hit_if(reason == Refusal::JustStarted, Mark::GrantWithheldAfterStart);
-            }
-            Observation::ReadsServed { .. } => marks.hit(Mark::ReadConfirmedByRound),
-            Observation::ForwardSettled { .. } => marks.hit(Mark::ForwardSettled),
-            Observation::Batched { .. } => marks.hit(Mark::ProposalsBatched),
-            Observation::Fetched { .. } => marks.hit(Mark::EntriesReadBack),
-            Observation::RotFound { .. } => marks.hit(Mark::RotFoundByReading),
-            Observation::ReadByLease { .. } => marks.hit(Mark::ReadByLease),
-            Observation::ReadAtFollower { .. } => marks.hit(Mark::ReadAtFollower),
-            Observation::Busy => marks.hit(Mark::Busy),
-            Observation::QuorumLost { .. } => marks.hit(Mark::LeaderLostQuorum),
-            Observation::LeaderDiskStalled { .. } => marks.hit(Mark::LeaderDiskStalled),
-            Observation::CampaignWithheld { .. } => marks.hit(Mark::CampaignWithheld),
-            Observation::CampaignOrdered { .. } => marks.hit(Mark::OperatorCampaigned),
-            Observation::SessionsExpired { .. } => marks.hit(Mark::SessionExpired),
-            Observation::SnapshotDropped { .. } => marks.hit(Mark::SnapshotDropped),
             Observation::Repaired { id, hash } => {
                 // The node knew what was missing, though nobody has asked it yet.
                 let doubts = self.doubtful.len();
                 self.doubtful.retain(|(doubted, ..)| *doubted != node);
-                marks.hit_if(self.doubtful.len() < doubts, Mark::RotReported);
+                self.sight.marks.hit_if(self.doubtful.len() < doubts, Mark::RotReported);
                 self.see(at, &Seen::Repaired { node, index: id.index.0, term: id.term.0, hash });
             }
-            Observation::Restored { index, digest } => {
-                let is_starting = self.sight.recovered.contains(&node);
-                marks.hit_if(is_starting, Mark::RestoredFromSnapshot);
-                marks.hit_if(!is_starting && self.sight.disks.is_broken(node), Mark::DamageReplaced);
-                self.see(at, &Seen::Apply { node, index: index.0, digest });
-            }
+            Observation::Restored { index, digest } => self.see(at, &Seen::Apply { node, index: index.0, digest }),
             Observation::Admitted { member, start } => {
                 if let Some(message) = self.nodes.admissions.admitted(node, member.0, start) {
                     self.heard(at, member.0, &message);
                 }
             }
-            // Only the checks care for these.
-            Observation::FollowerLostEntries { .. }
-            | Observation::StateLost { .. }
-            | Observation::EntriesLost { .. }
-            | Observation::ReplicasDiffer { .. }
-            // A halt is judged when it happens. The others are warnings for operators.
-            | Observation::MemberRefused { .. }
-            | Observation::FolderRefused { .. }
-            | Observation::FirstMembersKept
-            | Observation::FoundingTakenOver { .. }
-            | Observation::OtherFirstMembers { .. }
-            | Observation::RenewalMissing { .. } => {}
-            other => unreachable!("found {other:?}, expected an observation that the judge knows"),
+            _ => {}
         }
     }
 

@@ -21,9 +21,14 @@ pub(super) fn step<M: StateMachine>(event: &WorldEvent<'_, Node<M>>) -> Option<(
         WorldEvent::Delivered { to, message, .. } if matches!(message.body, Body::Snapshot { .. }) => {
             Some((Event::SnapshotPartReceived, to.0))
         }
-        WorldEvent::DiskStarted { node, what: DiskOp::Create { file } | DiskOp::Rename { to: file, .. }, .. } => {
-            matches!(Owner::of(file), Owner::UnfinishedSnapshot(_)).then_some((Event::SnapshotBegun, node.0))
-        }
+        WorldEvent::DiskStarted { node, what, .. } if begins_snapshot(what) => Some((Event::SnapshotBegun, node.0)),
         _ => None,
     }
+}
+
+/// True if an operation makes the file of a new snapshot.
+#[inline]
+pub(crate) fn begins_snapshot(what: &DiskOp) -> bool {
+    let (DiskOp::Create { file } | DiskOp::Rename { to: file, .. }) = what else { return false };
+    matches!(Owner::of(file), Owner::UnfinishedSnapshot(_))
 }

@@ -290,7 +290,6 @@ pub(super) fn ip(machine: usize) -> std::net::IpAddr {
 }
 
 /// A task of madsim.
-#[doc(hidden)]
 pub struct Spawned(pub JoinHandle<()>);
 
 impl env::Task for Spawned {

@@ -19,8 +19,7 @@ mod control;
 mod defences;
 mod dials;
 mod emit;
-#[doc(hidden)]
-pub mod env;
+mod env;
 mod gateway;
 #[cfg(test)]
 mod halt;
@@ -28,8 +27,7 @@ mod journal;
 mod limits;
 mod names;
 mod orders;
-#[doc(hidden)]
-pub mod shared;
+mod shared;
 mod stream;
 mod tap;
 mod transport;
@@ -95,8 +93,7 @@ enum Field {
 }
 
 /// The time that madsim needs to drop killed tasks: it drops each one only when its turn comes.
-#[doc(hidden)]
-pub const BURIAL: Duration = Duration::from_millis(2);
+const BURIAL: Duration = Duration::from_millis(2);
 
 /// The tenths of a second in which a node must answer when a run is over.
 const PATIENCE: u32 = 50;

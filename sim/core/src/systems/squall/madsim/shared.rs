@@ -139,7 +139,6 @@ struct LinkTable {
     ends: BTreeMap<(usize, usize), Vec<Weak<End>>>,
 }
 
-#[doc(hidden)]
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

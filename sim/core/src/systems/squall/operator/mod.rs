@@ -6,14 +6,13 @@ pub(super) mod members;
 pub(super) mod orders;
 pub(super) mod renewal;
 pub mod rot;
-pub(super) mod slips;
-mod tail;
+pub(crate) mod slips;
+pub(crate) mod tail;
 
 use squall_raft::types::NodeId;
 
 use super::hooks::EngineHooks;
 use super::subject::Subject;
-use crate::disk::DiskFault;
 use crate::run::context::Context;
 use crate::run::faults::actions::Action;
 
@@ -25,12 +24,7 @@ impl<S: Subject> EngineHooks<S> {
             Action::Order { fault, to, ref order } => self.order(cx, fault, to, order),
             Action::Slip { node, fault, ref slip } => self.plan_slip(cx, NodeId(node), fault, slip.clone()),
             Action::Renew(node) => self.lose(cx, node),
-            Action::Rot { node, fault, key, bits, place, outside_atlas } => {
-                if let Some((segment, bytes)) = cx.with_disk(NodeId(node), |disk| rot::find(disk, place)).flatten() {
-                    let what = DiskFault::RotIn { key, bits, segment, bytes: (bytes.start, bytes.end), outside_atlas };
-                    cx.inflict(self, NodeId(node), fault, what, outside_atlas);
-                }
-            }
+            Action::Rot { .. } => rot::inflict(self, cx, action),
             _ => {} // The run carries out the others.
         }
     }

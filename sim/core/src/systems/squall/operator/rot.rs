@@ -8,10 +8,23 @@ use std::ops::Range;
 use squall_raft::store::format::SegmentId;
 use squall_raft::store::inspect::{Found, Walk};
 use squall_raft::store::reader::{Frame, Record};
-use squall_raft::types::LogIndex;
+use squall_raft::types::{LogIndex, NodeId};
 
-use crate::disk::{Content, Disk};
+use crate::disk::{Content, Disk, DiskFault};
+use crate::run::context::Context;
+use crate::run::faults::actions::Action;
 pub use crate::run::faults::actions::RotPlace;
+use crate::system::System;
+
+/// Carries out an action, if it is rot in a place that the log has.
+pub(crate) fn inflict<S: System>(hooks: &mut S::Hooks, cx: &mut Context<'_, S>, action: &Action) {
+    if let Action::Rot { node, fault, key, bits, place, outside_atlas } = *action
+        && let Some((segment, bytes)) = cx.with_disk(NodeId(node), |disk| find(disk, place)).flatten()
+    {
+        let what = DiskFault::RotIn { key, bits, segment, bytes: (bytes.start, bytes.end), outside_atlas };
+        cx.inflict(hooks, NodeId(node), fault, what, outside_atlas);
+    }
+}
 
 /// Finds the place on a disk: a segment, and the bytes in it. `None` if the log there has no such place.
 #[must_use]

@@ -1,0 +1,80 @@
+//! The part of a run that belongs to handles: its records, and the dispatch of the run's calls.
+//!
+//! Not here: the operator ([`super::life`]), and the demands on a healed cluster ([`super::demands`]).
+
+use squall_raft::membership::Configuration;
+use squall_raft::types::NodeId;
+
+use super::demands::{self, Goal};
+use super::host::Directory;
+use super::judge::Judge;
+use super::life::Life;
+use super::report::Reply;
+use super::{Cx, Handles, errands};
+use crate::run::clients::Client;
+use crate::run::faults::actions::Action;
+use crate::scenario::Mark;
+use crate::system::{Hooks, Notice, Proposal, Standing};
+use crate::systems::squall::operator::rot;
+
+#[derive(Clone)]
+pub struct HandleHooks {
+    pub(super) system: Handles,
+    pub(super) directory: Directory,
+    pub(super) life: Life,
+    pub(super) goal: Goal,
+}
+
+impl Hooks<Handles> for HandleHooks {
+    fn is_due(&self, judge: &Judge, _: u64, _: u64) -> bool {
+        judge.life.is_due()
+    }
+
+    fn notice(&mut self, cx: &mut Cx<'_>, notice: Notice<'_, Handles>) {
+        match notice {
+            Notice::FaultActs(Action::Order { fault, to, order }) => errands::give(cx, *fault, *to, order),
+            Notice::Starts(node) => {
+                let annex = cx.with_disk(node, |disk| disk.annex.mount()).unwrap_or_default();
+                cx.reconfigure(node, |config| config.annex = annex);
+            }
+            Notice::FaultActs(&Action::Reset { one, other }) => self.directory.reset(NodeId(one), NodeId(other)),
+            Notice::FaultActs(action) => rot::inflict(self, cx, action),
+            Notice::Answered(_, Reply::Errand(errand, result)) => {
+                cx.tried(errand.fault, result.is_ok());
+                cx.judge.sight.marks.hit_if(result.is_err(), Mark::OrderRefused);
+            }
+            _ => {}
+        }
+        self.life_notice(cx, &notice);
+    }
+
+    fn agrees(&mut self, cx: &mut Cx<'_>, proposal: Proposal<'_>) -> bool {
+        if !matches!(proposal, Proposal::StopClients) {
+            return self.life_agrees(cx, &proposal);
+        }
+        let is_served = demands::unserved(cx, 0).is_none() || cx.clients.iter().all(Client::is_finished);
+        self.goal.is_draining = is_served && self.life_agrees(cx, &proposal);
+        self.goal.is_draining
+    }
+
+    fn voters(&self, cx: &Cx<'_>) -> Vec<Configuration> {
+        demands::voters(cx)
+    }
+
+    fn has_lost_data(&self, cx: &Cx<'_>, node: NodeId) -> bool {
+        node.0 > cx.plan.nodes || self.life.is_impostor(node.0)
+    }
+
+    fn has_enough(&self, cx: &Cx<'_>, quorum: &[NodeId]) -> bool {
+        // A founding waits for all machines.
+        cx.judge.roster.of_main().any(|(_, seat)| seat.has_served) || quorum.len() as u64 == cx.plan.nodes
+    }
+
+    fn progress(&self, cx: &Cx<'_>) -> u64 {
+        cx.judge.roster.of_main().map(|(_, seat)| seat.commit).max().unwrap_or(0)
+    }
+
+    fn standing(&mut self, cx: &mut Cx<'_>) -> Standing {
+        self.judge_demands(cx)
+    }
+}

@@ -1,0 +1,87 @@
+//! A segment of TCP, as a message of the world.
+
+use core::net::SocketAddrV4;
+use std::fmt;
+
+use bytes::Bytes;
+use squall_raft::process::{HashEncode, Label, Lane, MessageLabel, Sink};
+
+/// The bytes of a segment that its text shows.
+const SHOWN_BYTES: usize = 60;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Connect,
+    Accept,
+    Data,
+    /// The last bytes, if there are any.
+    Close,
+    Ack,
+    /// Asks for an acknowledgement.
+    Probe,
+    Reset,
+}
+
+/// A segment of TCP.
+#[derive(Clone, Debug)]
+pub struct Segment {
+    pub(super) from: SocketAddrV4,
+    pub(crate) to: SocketAddrV4,
+    /// One drawn number of each end, so that a late copy never fits a later connection. The second one is 0 until it is known.
+    pub(super) connection: [u64; 2],
+    pub(super) kind: Kind,
+    /// The place of its bytes in the stream. The end of a stream takes one place, too.
+    pub(super) offset: u64,
+    pub(crate) bytes: Bytes,
+    /// The sender has received all before this place, and has room up to the second one.
+    pub(super) received: u64,
+    pub(super) window_end: u64,
+}
+
+impl Segment {
+    /// The answer of a machine that has no socket for it.
+    #[must_use]
+    pub fn refusal(&self) -> Option<Self> {
+        let reset = Self { from: self.to, to: self.from, kind: Kind::Reset, bytes: Bytes::new(), ..*self };
+        (!matches!(self.kind, Kind::Reset | Kind::Ack)).then_some(reset)
+    }
+}
+
+impl Label for Segment {
+    fn label(&self) -> MessageLabel {
+        let kind = match self.kind {
+            Kind::Connect => "connect",
+            Kind::Accept => "accept",
+            Kind::Data => "data",
+            Kind::Close => "close",
+            Kind::Ack => "ack",
+            Kind::Probe => "probe",
+            Kind::Reset => "reset",
+        };
+        MessageLabel { kind, term: 0, last_index: 0 }
+    }
+
+    /// Each lane of a link keeps its order. With both in use, one connection can overtake another.
+    fn lane(&self) -> Lane {
+        if self.connection[0].is_multiple_of(2) { Lane::Control } else { Lane::Bulk }
+    }
+}
+
+impl HashEncode for Segment {
+    fn encode<S: Sink>(&self, sink: &mut S) {
+        sink.pair(self.connection[0], self.kind as u64);
+        sink.bytes(&self.bytes);
+    }
+}
+
+impl fmt::Display for Segment {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} from port {} to {}", self.label().kind, self.from.port(), self.to.port())?;
+        let (len, first) = (self.bytes.len(), &self.bytes[..self.bytes.len().min(SHOWN_BYTES)]);
+        match first.iter().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace()) {
+            _ if len == 0 => Ok(()),
+            true => write!(f, ", {len} bytes: {}", first.escape_ascii()),
+            false => write!(f, ", {len} bytes"),
+        }
+    }
+}

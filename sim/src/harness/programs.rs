@@ -1,0 +1,73 @@
+//! Puts unchanged executables under the storm, in one test target. Not here: all the rest ([`crate::programs`]).
+
+use std::panic::Location;
+use std::process::ExitCode;
+
+use clap::Parser as _;
+use squall_ctl::shell::quoted;
+
+use crate::programs::{self, Options};
+
+/// A test target for unchanged executables: each scenario and each recorded failure is a test, and `squall`'s commands run with
+/// them. It needs Linux on x86-64. The guide is `docs/programs.md`.
+///
+/// ```no_run
+/// # macro_rules! env { ($name:literal) => { "" } }
+/// fn main() -> std::process::ExitCode {
+///     squall_sim::Programs::new("shop")
+///         .node(env!("CARGO_BIN_EXE_shop"), "data {address}")
+///         .client(env!("CARGO_BIN_EXE_shopper"), "{address}")
+///         .options("--model kv")
+///         .main()
+/// }
+/// ```
+#[must_use = "`main` runs it"]
+pub struct Programs {
+    name: String,
+    options: String,
+    bundled: Option<Vec<String>>,
+}
+
+impl Programs {
+    /// A storm without programs yet. Records know it by this name.
+    pub fn new(name: &str) -> Self {
+        Self { name: name.to_owned(), options: String::new(), bundled: None }
+    }
+
+    /// Runs an executable on each node. With further calls, each node has its own.
+    pub fn node(self, executable: &str, arguments: &str) -> Self {
+        self.command("--node", executable, arguments)
+    }
+
+    /// Runs an executable as each client. With further calls, the clients take turns among them.
+    pub fn client(self, executable: &str, arguments: &str) -> Self {
+        self.command("--client", executable, arguments)
+    }
+
+    fn command(self, option: &str, executable: &str, arguments: &str) -> Self {
+        self.options(&Options::text(&[option.to_owned(), format!("{} {arguments}", quoted(executable))]))
+    }
+
+    /// Adds options for programs as on a command line, such as `--model kv --file certificates`.
+    pub fn options(mut self, options: &str) -> Self {
+        self.options.extend([" ", options]);
+        self
+    }
+
+    /// Adds bundled scenarios by their names, or files and folders by their paths in the package.
+    pub fn bundled(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.bundled.get_or_insert_default().extend(names.into_iter().map(Into::into));
+        self
+    }
+
+    /// Runs the tests, or the command behind the argument `squall`. It must be the `main` of a target with `harness = false`.
+    #[must_use]
+    #[track_caller]
+    pub fn main(self) -> ExitCode {
+        let words =
+            shlex::split(&self.options).ok_or_else(|| format!("found an open quote in `{}`, expected its end", self.options));
+        let options = words.and_then(|words| Options::try_parse_from(words).map_err(|error| error.to_string()));
+        let bundled = self.bundled.unwrap_or_else(|| vec![programs::FOLDER.to_owned()]);
+        super::main(&self.name, options.and_then(programs::system), Some(bundled), Location::caller())
+    }
+}

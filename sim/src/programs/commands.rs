@@ -1,0 +1,190 @@
+//! The command lines of programs with their placeholders, and the files of a new disk. Both are checked before anything runs.
+
+use std::path::{Path, PathBuf};
+
+use bytes::Bytes;
+use squall_core::disk::Disk;
+use squall_core::disk::tree::FileSystem;
+use squall_linux::{Command, HOME, address_of, first_folders, name_of};
+
+use super::Options;
+use crate::scenario::error::suggest;
+
+pub(super) const PORT: u16 = 7_000;
+
+const COPIED_BYTES_MAX: u64 = 256 << 20;
+
+/// The placeholders by which a node can tell itself from others, and all the rest.
+const OF_CLUSTERS: [&str; 6] = ["addresses", "peers", "hosts", "id", "index", "nodes"];
+const OTHERS: [&str; 6] = ["address", "host", "ip", "port", "client", "seed"];
+
+/// The values that placeholders depend on.
+#[derive(Clone, Copy)]
+pub(super) struct Seat {
+    /// The number of a node or of a client, from 1.
+    pub id: u64,
+    pub nodes: u64,
+    /// The number of a client's start among those of all clients.
+    pub start: u64,
+    pub seed: u64,
+}
+
+/// A command with placeholders.
+pub(super) struct Template(Command);
+
+impl Seat {
+    fn values(self, placeholder: &str) -> Vec<String> {
+        let (node, address) = ((self.id - 1) % self.nodes + 1, |node| format!("{}:{PORT}", address_of(node)));
+        vec![match placeholder {
+            "addresses" => return (1..=self.nodes).map(address).collect(),
+            "peers" => return (1..=self.nodes).filter(|other| *other != node).map(address).collect(),
+            "hosts" => return (1..=self.nodes).map(name_of).collect(),
+            "id" => self.id.to_string(),
+            "index" => (self.id - 1).to_string(),
+            "nodes" => self.nodes.to_string(),
+            "address" => address(node),
+            "host" => name_of(node),
+            "ip" => address_of(node).to_string(),
+            "port" => PORT.to_string(),
+            "client" => self.start.to_string(),
+            _ => self.seed.to_string(),
+        }]
+    }
+
+    /// A list that stands alone gives a word for each item. Anywhere else, and as `{list,}`, it is joined by commas.
+    fn fill(self, word: &str) -> Vec<String> {
+        let mut filled = word.to_owned();
+        for placeholder in placeholders(word) {
+            let (values, braced) = (self.values(placeholder.trim_end_matches(',')), format!("{{{placeholder}}}"));
+            if word == braced && !placeholder.ends_with(',') {
+                return values;
+            }
+            filled = filled.replace(&braced, &values.join(","));
+        }
+        vec![filled]
+    }
+}
+
+/// The lower-case words in braces. Other braces, such as those of JSON, are plain text.
+fn placeholders(word: &str) -> impl Iterator<Item = &str> {
+    let is_name = |name: &&str| name.len() > 1 && name.trim_end_matches(',').bytes().all(|byte| byte.is_ascii_lowercase());
+    word.split('{').skip(1).filter_map(|rest| Some(rest.split_once('}')?.0)).filter(is_name)
+}
+
+impl Template {
+    pub fn new(line: &str, options: &Options) -> Result<Self, String> {
+        let refuse = |why: &str| format!("`{line}`: {why}");
+        let mut arguments = shlex::split(line).ok_or_else(|| refuse("found an open quote, expected its end"))?;
+        let known = || OF_CLUSTERS.into_iter().chain(OTHERS);
+        if let Some(found) = placeholders(line).find(|found| known().all(|name| name != found.trim_end_matches(','))) {
+            return Err(refuse(&format!(
+                "found {{{found}}}, expected one of {}{}",
+                Vec::from_iter(known()).join(", "),
+                suggest(found, known())
+            )));
+        }
+        if let Some(found) = arguments.iter().find(|word| ["|", "&", "&&", ";", "<", ">", ">>", "2>&1"].contains(&word.as_str()))
+        {
+            return Err(refuse(&format!("found `{found}`, expected one program with its arguments, because no shell runs it")));
+        }
+        let variables =
+            arguments.iter().take_while(|word| word.split_once('=').is_some_and(|(name, _)| !name.contains('/'))).count();
+        let environment = arguments.drain(..variables).collect();
+        let path = executable(arguments.first().map_or("", String::as_str)).map_err(|why| refuse(&why))?;
+        let real = path.canonicalize().unwrap_or_else(|_| path.clone());
+        // An interpreter in `bin` has its libraries beside that folder, and finds them by its own path.
+        let prefixes = [&path, &real].map(|it| it.parent().filter(|bin| bin.ends_with("bin")).and_then(Path::parent));
+        let mut shared = vec![text(&path), text(&real)];
+        shared.extend(prefixes.iter().flatten().flat_map(|prefix| ["bin", "lib", "pyvenv.cfg"].map(|it| text(&prefix.join(it)))));
+        for folder in &options.share {
+            shared.push(text(
+                &std::fs::metadata(folder)
+                    .and(std::path::absolute(folder))
+                    .map_err(|error| format!("--share {folder}: {error}"))?,
+            ));
+        }
+        arguments[0] = text(&path);
+        let command = Command { path: text(&path), arguments, environment, shared };
+        squall_linux::probe(&command).map_err(|why| format!("`{line}` {why}"))?;
+        Ok(Self(command))
+    }
+
+    /// The name of its executable.
+    pub fn name(&self) -> &str {
+        self.0.path.rsplit('/').next().unwrap_or_default()
+    }
+
+    pub fn knows_other_nodes(&self) -> bool {
+        let words = self.0.arguments.iter().chain(&self.0.environment);
+        words.flat_map(|word| placeholders(word)).any(|name| OF_CLUSTERS.contains(&name.trim_end_matches(',')))
+    }
+
+    pub fn fill(&self, seat: Seat) -> Command {
+        let fill = |words: &[String]| words.iter().flat_map(|word| seat.fill(word)).collect();
+        Command { arguments: fill(&self.0.arguments), environment: fill(&self.0.environment), ..self.0.clone() }
+    }
+}
+
+fn text(path: &Path) -> String {
+    path.display().to_string()
+}
+
+/// Finds an executable as a shell does.
+fn executable(name: &str) -> Result<PathBuf, String> {
+    let (found, place) = match name.contains('/') {
+        true => (Some(PathBuf::from(name)).filter(|path| path.is_file()), ""),
+        false => (
+            std::env::split_paths(&std::env::var_os("PATH").unwrap_or_default()).map(|it| it.join(name)).find(|it| it.is_file()),
+            " in PATH",
+        ),
+    };
+    let found = found.and_then(|path| std::path::absolute(path).ok());
+    let path =
+        found.ok_or_else(|| format!("found no file {name:?}{place}, expected an executable, such as ./target/debug/NAME"))?;
+    let mut magic = [0; 2];
+    match std::fs::File::open(&path).and_then(|mut file| std::io::Read::read_exact(&mut file, &mut magic)) {
+        Ok(()) if &magic == b"#!" => Err(format!(
+            "found the script {}, expected a compiled executable; name the real interpreter, and pass a script with --file",
+            path.display()
+        )),
+        _ => Ok(path),
+    }
+}
+
+/// The disk with which each program begins.
+pub(super) fn first_disk(options: &Options) -> Result<Disk, String> {
+    let mut files = Vec::from_iter(first_folders().map(|folder| (folder, Bytes::new())));
+    for file in &options.file {
+        let (from, to) = file.split_once('=').unwrap_or((file, file));
+        let mut place = PathBuf::from(if to.starts_with('/') { "/" } else { HOME });
+        to.split('/')
+            .filter(|name| !["", "."].contains(name))
+            .for_each(|name| if name == ".." { _ = place.pop() } else { place.push(name) });
+        copy(Path::new(from), &place, &mut files).map_err(|error| format!("--file {from}: {error}"))?;
+    }
+    files.sort();
+    files.dedup();
+    let file_system = match options.file_system.as_str() {
+        "posix" => FileSystem::Posix,
+        "journaled" => FileSystem::Journaled,
+        _ => FileSystem::Ordered,
+    };
+    Disk::with_tree(file_system, &files).map_err(|_| "--file: found two files for one path, expected one".to_owned())
+}
+
+fn copy(from: &Path, to: &Path, files: &mut Vec<(String, Bytes)>) -> std::io::Result<()> {
+    let about = std::fs::metadata(from)?;
+    if files.iter().map(|(_, bytes)| bytes.len() as u64 + 65_536).sum::<u64>() + about.len() > COPIED_BYTES_MAX {
+        return Err(std::io::Error::other("found too much, expected at most 256 MiB or 4,000 files; --share copies nothing"));
+    }
+    if about.is_dir() {
+        files.push((text(&to.join("")), Bytes::new()));
+        for entry in std::fs::read_dir(from)? {
+            let name = entry?.file_name();
+            copy(&from.join(&name), &to.join(name), files)?;
+        }
+    } else if about.is_file() {
+        files.push((text(to), std::fs::read(from)?.into()));
+    }
+    Ok(())
+}

@@ -1,0 +1,336 @@
+//! Programs in a run: their starts, the faults that only they can carry out, and the progress that they owe after the healing.
+//!
+//! The plan's clients only say how many there are. Not here: verdicts on single events (`judge`).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use squall_checkers::model::kv::{Input, Kv, Output};
+use squall_checkers::violation::{Property, Violation};
+use squall_core::disk::Disk;
+use squall_core::network::LinkWeather;
+use squall_core::run::clients::{ClientContext, Totals};
+use squall_core::run::faults::actions::Action;
+use squall_core::run::record::course::Called;
+use squall_core::run::settings::{self, SettingsError};
+use squall_core::system::{
+    Abilities, Asked, Begin, Caller, Clients, Context, Hooks, Next, Notice, Proposal, Setup, Sight, Standing, System, Turn,
+    WrongAnswer,
+};
+use squall_core::world::Settings;
+use squall_entropy::v1::mix;
+use squall_linux::{Config, Machine, Order};
+use squall_raft::membership::Configuration;
+use squall_raft::types::NodeId;
+
+use super::Options;
+use super::commands::{Seat, Template};
+use super::judge::Judge;
+use crate::How;
+use crate::plan::{Ends, Operation, Plan};
+use crate::scenario::{Capability, Nanos, What};
+
+/// The faults that need the engine's files, messages or operators, and damage that few programs survive.
+pub(super) const CANNOT: [Capability; 14] = {
+    use Capability::*;
+    [
+        LyingFsync,
+        BitRot,
+        RotAt,
+        Misdirection,
+        Wipe,
+        Renewal,
+        Slip,
+        Campaign,
+        HandOver,
+        Members,
+        Snapshot,
+        MessageKinds,
+        Garble,
+        QuietHealing,
+    ]
+};
+
+/// The least time for progress after the healing, whatever a scenario allows the engine.
+const SETTLE_NS_MIN: u64 = Nanos::ms(30_000).0;
+
+/// A run goes on for so long after that progress, so that reads can show what was lost.
+const AFTERWARDS_NS: u64 = Nanos::ms(450).0;
+
+/// The time before a client starts, at first and after its end.
+const CLIENT_DELAY_NS: u64 = Nanos::ms(100).0;
+
+/// The kind of alarm that starts a client.
+const START_CLIENT: u8 = 11;
+
+/// The checked options.
+pub(super) struct Spec {
+    pub options: Options,
+    pub servers: Vec<Template>,
+    pub clients: Vec<Template>,
+    pub disk: Disk,
+}
+
+/// The results of a seed for which an outcome has no field.
+#[derive(Default)]
+pub(super) struct Notes {
+    pub marks: BTreeSet<String>,
+    /// The reason why the programs cannot be judged, behind its exit code.
+    pub refusal: Option<(u8, String)>,
+}
+
+/// The programs, for the runs of one seed.
+#[derive(Clone)]
+pub(super) struct Programs {
+    pub spec: Arc<Spec>,
+    pub notes: Arc<Mutex<Notes>>,
+}
+
+/// Starts and stops the programs of one run.
+#[derive(Clone)]
+pub(super) struct Operator {
+    programs: Programs,
+    clients: u8,
+    client_starts: u64,
+    /// By node, from its first start on: the sum of the jumps of its wall clock.
+    jumps_ns: BTreeMap<u64, i64>,
+    healed_ns: u64,
+    served_ns: Option<u64>,
+    has_fresh_clients: bool,
+}
+
+impl Spec {
+    pub fn server(&self, node: u64) -> &Template {
+        &self.servers[usize::try_from(node - 1).unwrap_or(0) % self.servers.len()]
+    }
+
+    pub fn client(&self, number: u8) -> &Template {
+        &self.clients[usize::from(number - 1) % self.clients.len()]
+    }
+}
+
+impl Programs {
+    pub fn notes(&self) -> MutexGuard<'_, Notes> {
+        self.notes.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl System for Programs {
+    type Process = Machine;
+    type Spec = Kv;
+    type Caller = NoCaller;
+    type Judge = Judge;
+    type Hooks = Operator;
+
+    const HAS_OUTSIDE: bool = true;
+    const CLONES: bool = false;
+    const HAS_WALL_CLOCK: bool = true;
+
+    fn set_up(&self, plan: Arc<Plan>, _: How, _: Abilities) -> Result<Setup<Self>, SettingsError> {
+        let (mut plan, Spec { options, clients, disk, .. }) = (Arc::unwrap_or_clone(plan), &*self.spec);
+        let count = std::mem::take(&mut plan.clients).len().max(clients.len()).min(if clients.is_empty() { 0 } else { 100 });
+        let mut ignored = plan.engine.changed();
+        for fault in &mut plan.faults {
+            // Nobody knows which nodes a program can do without.
+            if fault.ends == Ends::Never {
+                fault.ends = Ends::WithPhase;
+                ignored.push("permanent");
+            }
+            if fault.what.is_of_deployment() && !matches!(fault.what, What::Restart(_) | What::CutClients(_)) {
+                ignored.push(fault.what.kind());
+            }
+        }
+        let (leader_text, stormy_ns) = (options.leader_text.clone(), plan.safety.0);
+        let config = Config { nodes: plan.nodes, wall_ns: options.date, stormy_ns, leader_text, ..Config::default() };
+        let mut nodes = Vec::from_iter((1..=plan.nodes).map(|node| (NodeId(node), Config { node, ..config.clone() })));
+        nodes.push((NodeId(plan.nodes + 1), Config { disk: disk.clone(), ..config }));
+        Ok(Setup {
+            hooks: Operator {
+                programs: self.clone(),
+                clients: u8::try_from(count).unwrap_or_default(),
+                client_starts: 0,
+                jumps_ns: BTreeMap::new(),
+                healed_ns: 0,
+                served_ns: None,
+                has_fresh_clients: false,
+            },
+            judge: |hooks, plan, watch| Judge::new(hooks.programs.clone(), Sight::new(plan, watch).without_roles()),
+            nodes,
+            // The links of the one client carry the orders.
+            settings: Settings { clients: 1, client_links: LinkWeather::calm(1, 1), ..settings::world(&plan) },
+            plan: Arc::new(plan),
+            driver: None,
+            cluster_clients: Vec::new(),
+            cannot: CANNOT.into(),
+            ignored,
+        })
+    }
+
+    fn spec(&self) -> Option<Kv> {
+        None
+    }
+
+    fn operation_words(&self, _: &Input, _: Option<&Output>) -> String {
+        unreachable!("the run has no clients of its own")
+    }
+
+    fn judge_history(&self, judge: &Judge, _: &Clients<Self>) -> Option<WrongAnswer> {
+        judge.history.judge(&self.spec.options).unwrap_or_else(|why| {
+            self.notes().refusal.get_or_insert((crate::cli::USAGE, why.clone()));
+            Some((Violation::new(Property::GaveUp, why), None))
+        })
+    }
+
+    fn history_text(&self, judge: &Judge, _: &Clients<Self>) -> Option<String> {
+        Some(judge.history.text(self.spec.options.model.as_ref()?))
+    }
+
+    fn own_operations(judge: &Judge) -> Vec<Called> {
+        judge.history.called()
+    }
+
+    fn totals(judge: &Judge, _: &Clients<Self>) -> Totals {
+        judge.history.totals()
+    }
+}
+
+impl Operator {
+    fn prepare_server(&mut self, cx: &mut Context<'_, Programs>, node: NodeId) {
+        let (spec, plan, now_ns) = (&self.programs.spec, cx.plan, cx.now_ns());
+        let jumps_ns = *self.jumps_ns.entry(node.0).or_insert_with(|| {
+            cx.put_folder(node, spec.disk.clone());
+            plan.clocks.iter().find(|clock| clock.node() == Some(node.0)).map_or(0, |clock| clock.offset.0.cast_signed())
+        });
+        let seat = Seat { id: node.0, nodes: plan.nodes, start: 0, seed: mix(plan.seed, node.0, 0, 0, 0) >> 33 };
+        let listing = cx.with_disk(node, Disk::inodes).unwrap_or_default();
+        cx.reconfigure(node, |config| {
+            (config.command, config.listing) = (Some(spec.server(node.0).fill(seat)), listing);
+            config.wall_ns = (spec.options.date + now_ns).saturating_add_signed(jumps_ns);
+            config.stormy_ns = plan.safety.0.saturating_sub(now_ns);
+        });
+    }
+
+    fn start_client(&mut self, cx: &mut Context<'_, Programs>, number: u8) {
+        self.client_starts += 1;
+        let (nodes, start) = (cx.plan.nodes, self.client_starts);
+        let seat = Seat { id: number.into(), nodes, start, seed: mix(cx.plan.seed, 0, start, 0, 0) >> 33 };
+        cx.request(NodeId(nodes + 1), Order::Start(number, self.programs.spec.client(number).fill(seat)));
+    }
+
+    fn carry_out(&mut self, cx: &mut Context<'_, Programs>, action: &Action) {
+        match *action {
+            Action::Kill(node) => {
+                let farewells = cx.with_process(NodeId(node), Machine::farewells).unwrap_or_default();
+                farewells.into_iter().for_each(|(to, segment)| cx.send_for(NodeId(node), to, segment));
+            }
+            Action::Reset { one, other } => {
+                [(one, other), (other, one)].into_iter().for_each(|(at, with)| cx.request(NodeId(at), Order::Reset(with)))
+            }
+            Action::ClockJump { node, by_ns } => {
+                let by_ns = by_ns.cast_signed() * if mix(cx.plan.seed, node, by_ns, 0, 1).is_multiple_of(2) { 1 } else { -1 };
+                self.jumps_ns.entry(node).and_modify(|sum| *sum += by_ns);
+                cx.request(NodeId(node), Order::StepClock(by_ns));
+            }
+            Action::Life { fault, ref nodes, begins: true }
+                if matches!(cx.plan.faults[fault as usize].what, What::Restart(_)) =>
+            {
+                nodes.iter().for_each(|node| cx.request(NodeId(*node), Order::Stop));
+                cx.tried(fault, true);
+            }
+            _ => {}
+        }
+    }
+
+    /// The progress that is still missing, in words.
+    fn missing(&self, judge: &Judge) -> Option<String> {
+        let what = match [true, false].map(|reads| judge.history.is_served(reads, self.healed_ns)) {
+            [_, Some(false)] => "no write that began after the healing has succeeded",
+            [Some(false), _] => "no read that began after the healing has succeeded",
+            [None, None] if judge.history.is_empty() && self.programs.spec.options.model.is_some() => {
+                &format!("no program has ever printed an operation, such as {}", super::history::EXAMPLE)
+            }
+            [None, None] if judge.expects_progress && judge.progress_ns <= self.healed_ns => "no program has made progress",
+            _ => return None,
+        };
+        let listeners = Vec::from_iter(judge.listeners.iter().map(ToString::to_string)).join(", ");
+        let listeners = (!listeners.is_empty()).then(|| format!("the nodes have listened on {listeners}"));
+        Some(Vec::from_iter([Some(what), listeners.as_deref(), judge.last_failure.as_deref()].into_iter().flatten()).join("\n  "))
+    }
+}
+
+impl Hooks<Programs> for Operator {
+    fn is_due(&self, judge: &Judge, _: u64, _: u64) -> bool {
+        !judge.refusals.is_empty() || !judge.ended_clients.is_empty()
+    }
+
+    fn notice(&mut self, cx: &mut Context<'_, Programs>, notice: Notice<'_, Programs>) {
+        match notice {
+            Notice::Began => (1..=self.clients).for_each(|number| cx.wake(CLIENT_DELAY_NS, START_CLIENT, number.into())),
+            Notice::Alarm(_, number) => self.start_client(cx, number.to_le_bytes()[0]),
+            Notice::Starts(node) if cx.is_down(node) => self.prepare_server(cx, node),
+            Notice::FaultActs(action) => self.carry_out(cx, action),
+            Notice::Heals => self.healed_ns = cx.now_ns(),
+            Notice::Stepped => {
+                std::mem::take(&mut cx.judge.refusals).into_iter().for_each(|(from, to, reset)| cx.send_for(from, to, reset));
+                for (number, failures) in std::mem::take(&mut cx.judge.ended_clients) {
+                    // A client that can never work would else start hundreds of times.
+                    cx.wake(cx.now_ns() + (CLIENT_DELAY_NS << (failures.clamp(4, 9) - 4)), START_CLIENT, number.into());
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn agrees(&mut self, cx: &mut Context<'_, Programs>, proposal: Proposal<'_>) -> bool {
+        match proposal {
+            // The judge has seen its exit, and has failed the run if that was wrong.
+            Proposal::Restart(node) => {
+                cx.restart_later(node);
+                false
+            }
+            Proposal::End { .. } => self.served_ns.is_some_and(|at_ns| cx.now_ns() >= at_ns + AFTERWARDS_NS),
+            _ => true,
+        }
+    }
+
+    fn voters(&self, cx: &Context<'_, Programs>) -> Vec<Configuration> {
+        Vec::from_iter(Configuration::of_voters(cx.node_ids()))
+    }
+
+    fn progress(&self, _: &Context<'_, Programs>) -> u64 {
+        0
+    }
+
+    fn standing(&mut self, cx: &mut Context<'_, Programs>) -> Standing {
+        let bound_ns = cx.plan.settle_election_timeouts.saturating_mul(cx.plan.engine.election_timeout.high.0).max(SETTLE_NS_MIN);
+        let (missing, waited_ns) = (self.missing(cx.judge), cx.now_ns() - self.healed_ns);
+        self.served_ns = self.served_ns.or(Some(cx.now_ns())).filter(|_| missing.is_none());
+        // A client without a timeout waits for ever for a machine that has lost power. That is no fault of the server.
+        if missing.is_some() && waited_ns >= bound_ns / 3 && !std::mem::replace(&mut self.has_fresh_clients, true) {
+            (1..=self.clients).for_each(|number| self.start_client(cx, number));
+        }
+        let violation =
+            |what| Violation::new(Property::Liveness, format!("{} after the faults have ended, {what}", Nanos(bound_ns)));
+        Standing { verdict: missing.map(violation).map_or(Ok(()), Err), unmet: None, is_overdue: waited_ns >= bound_ns }
+    }
+}
+
+/// Stands in for the run's own clients, of which there are none.
+#[derive(Clone, Default)]
+pub(super) struct NoCaller;
+
+impl Caller<Programs> for NoCaller {
+    fn begin(&mut self, _: Turn<'_>, _: &Operation, _: &mut ClientContext<'_, Programs>) -> Begin<Programs> {
+        unreachable!("the run has no clients of its own")
+    }
+
+    fn answered(
+        &mut self,
+        _: Turn<'_>,
+        _: Option<&Asked<Programs>>,
+        _: (NodeId, Order),
+        _: &mut ClientContext<'_, Programs>,
+    ) -> Next<Programs> {
+        Next::Nothing
+    }
+}

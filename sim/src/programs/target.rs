@@ -1,0 +1,181 @@
+//! Programs, as campaigns and records know them.
+
+use std::sync::{Arc, Mutex};
+
+use squall_checkers::violation::Property;
+use squall_core::run::record::course::Steering;
+use squall_core::runner::crashpoints::{Part, Walk};
+use squall_core::runner::probes::{Followed, Follower};
+use squall_core::runner::single::{Ran, start};
+use squall_core::runner::system::{AnySystem, Named, Support};
+use squall_ctl::{shell, terminal};
+use squall_language::extras::ScenarioExtras;
+
+use super::Options;
+use super::commands::{Template, first_disk};
+use super::system::{CANNOT, Programs, Spec};
+use crate::arena::ArenaKind;
+use crate::plan::Client;
+use crate::run::settings::SettingsError;
+use crate::scenario::error::without_bom;
+use crate::scenario::text::{Text, blanked};
+use crate::scenario::vocabulary::Vocabulary;
+use crate::scenario::{Mark, ScenarioError, Source};
+use crate::{How, Plan};
+
+struct Target {
+    spec: Arc<Spec>,
+    /// The number of nodes, unless the scenario decides.
+    nodes: Option<u64>,
+}
+
+/// Checks the options. The scenarios of this process then take the words of programs.
+pub(crate) fn system(options: Options) -> Result<Box<dyn AnySystem>, String> {
+    let templates = |lines: &[String]| lines.iter().map(|line| Template::new(line, &options)).collect::<Result<Vec<_>, _>>();
+    let (servers, clients) = (templates(&options.node)?, templates(&options.client)?);
+    let nodes = match (&servers[..], options.nodes) {
+        ([], _) => return Err("found no program for the nodes, expected at least one".to_owned()),
+        ([only], nodes) => nodes.or((!only.knows_other_nodes()).then_some(1)),
+        (each, Some(nodes)) if nodes != each.len() as u64 => {
+            return Err(format!("found {} commands for {nodes} nodes, expected one, or one for each", each.len()));
+        }
+        (each, _) => Some(each.len() as u64),
+    };
+    Vocabulary { kinds: &[], marks: &[], events: &[], has_programs: true }.install();
+    Ok(Box::new(Target { spec: Arc::new(Spec { disk: first_disk(&options)?, options, servers, clients }), nodes }))
+}
+
+impl Target {
+    fn programs(&self) -> Programs {
+        Programs { spec: Arc::clone(&self.spec), notes: Arc::default() }
+    }
+}
+
+/// Ends this process if the programs cannot be judged. Other seeds would only say the same, and some would take long to.
+fn leave_if_refused(programs: &Programs, plan: &Plan) {
+    static FIRST: Mutex<()> = Mutex::new(());
+    let Some((code, why)) = programs.notes().refusal.take() else { return };
+    let _first = FIRST.lock();
+    let what = if code == crate::cli::UNSUPPORTED { "not supported: " } else { "" };
+    terminal::err(format_args!("\n{what}{why}\n  in {} seed {}\n", shell::quoted(&plan.scenario), plan.seed));
+    crate::cli::leave(code, &why)
+}
+
+impl AnySystem for Target {
+    fn split(&self, source: &Source, is_bundled: bool) -> Result<(String, ScenarioExtras), ScenarioError> {
+        let whole = without_bom(&source.text);
+        let (text, mut extras, mut taken) = (Text::new(whole), ScenarioExtras::default(), Vec::new());
+        if is_bundled {
+            // These are tuned to our engine.
+            taken.extend(["sometimes", "never", "expect"].into_iter().filter_map(|name| text.field(name)));
+        } else if let Some(field) = text.field("sometimes").filter(|field| text.punct(field.start + 2) == Some('[')) {
+            for item in text.items(field.start + 2).into_iter().filter(|item| item.len() == 1) {
+                let said = text.says(text.tokens()[item.start]);
+                if let (Ok(name), Err(_)) = (ron::from_str(said), ron::from_str::<Mark>(said)) {
+                    extras.marks.push(name);
+                    taken.push(item);
+                }
+            }
+        }
+        let rest = blanked(whole, &Vec::from_iter(taken.into_iter().map(|part| text.with_comma(part))));
+        Ok((if is_bundled { rest.replace("outside_atlas: true,", "") } else { rest }, extras))
+    }
+
+    fn plan(&self, named: &Named, _: &ScenarioExtras, seed: u64) -> Plan {
+        let mut plan = Plan::draw(&named.name, &named.scenario, seed);
+        plan.clients.iter_mut().for_each(|client| client.operations.clear());
+        let clients = if self.spec.clients.is_empty() { Some(0) } else { self.spec.options.clients };
+        if let Some((count, first)) = clients.zip(plan.clients.first().cloned()) {
+            plan.clients = (1..=count).map(|id| Client { id, ..first.clone() }).collect();
+        }
+        if let Some(nodes) = self.nodes {
+            (nodes + 1..=plan.nodes).rev().for_each(|node| crate::shrink::removals::remove_node(&mut plan, node));
+            (plan.nodes, plan.priorities) = (nodes, Vec::new());
+            // A cut between two nodes, for example, has no place in a cluster of one.
+            let (mut faults, bare) = (std::mem::take(&mut plan.faults), plan.clone());
+            if (Plan { faults: faults.clone(), ..bare.clone() }).validate().is_err() {
+                faults.retain(|fault| Plan { faults: vec![fault.clone()], ..bare.clone() }.validate().is_ok());
+            }
+            plan.faults = faults;
+        }
+        plan
+    }
+
+    fn support(&self) -> Support {
+        Support {
+            arenas: &[ArenaKind::World],
+            cannot: CANNOT.into(),
+            has_listed_kinds: false,
+            shows_leaders: true,
+            surveys_log: false,
+        }
+    }
+
+    fn has_programs(&self) -> bool {
+        true
+    }
+
+    fn properties(&self, _: ArenaKind) -> (Vec<Property>, Vec<Property>) {
+        let of_model = self.spec.options.model.as_ref().map(|_| Property::Linearizability);
+        ([Property::StateMachineSafety, Property::Liveness].into_iter().chain(of_model).collect(), Vec::new())
+    }
+
+    fn judge(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Ran, SettingsError> {
+        let programs = self.programs();
+        let ran = programs.judge(Arc::clone(&plan), How { apart: false, ..how }, &|ran| {
+            leave_if_refused(&programs, &plan);
+            failed(ran);
+        })?;
+        leave_if_refused(&programs, &plan);
+        Ok(Ran { own_marks: std::mem::take(&mut programs.notes().marks), ..ran })
+    }
+
+    fn follow(
+        &self,
+        plan: &Arc<Plan>,
+        how: How,
+        steering: Option<Steering>,
+        follower: Follower,
+    ) -> Result<Followed, SettingsError> {
+        // Shrinking must not take away a node that the commands name.
+        if steering.is_some() && self.nodes.is_some_and(|nodes| nodes != plan.nodes) {
+            return Ok(None);
+        }
+        // The tracer ends a program that hangs.
+        self.programs().follow(plan, How { apart: false, ..how }, steering, follower)
+    }
+
+    fn walk(&self, plan: &Arc<Plan>, how: How, part: Part, told: &mut dyn FnMut(u64, &Walk)) -> Result<Walk, SettingsError> {
+        let programs = self.programs();
+        let walk = programs.walk(plan, how, part, &mut |at_ns, walk| {
+            leave_if_refused(&programs, plan);
+            told(at_ns, walk);
+        });
+        leave_if_refused(&programs, plan);
+        walk
+    }
+
+    fn stop_before(&self, plan: &Arc<Plan>, event: u64, wait: fn(&[(String, i32)])) -> Result<(), String> {
+        let run_until = |steps: u64| {
+            let (mut run, mut taken) = (start(plan, &self.programs(), How::default(), &mut ()).map_err(|it| it.to_string())?, 0);
+            while taken < steps && run.arena().events() < event && !run.is_over() {
+                run.step(&mut ());
+                taken += 1;
+            }
+            Ok::<_, String>((run, taken))
+        };
+        let (run, steps) = run_until(u64::MAX)?;
+        if run.arena().events() < event {
+            return Err(format!("found event {event}, expected at most {}, with which the run ends", run.arena().events()));
+        }
+        drop(run);
+        let (run, _) = run_until(steps.saturating_sub(1))?;
+        let mut stopped = Vec::new();
+        for (node, machine) in run.arena().nodes().filter_map(|node| Some((node, run.arena().process(node)?))) {
+            let name = |client| if client == 0 { format!("n{node}") } else { format!("client {client}") };
+            stopped.extend(machine.release().into_iter().map(|(client, pid)| (name(client), pid)));
+        }
+        wait(&stopped);
+        Ok(())
+    }
+}
