@@ -147,7 +147,9 @@ impl Ignored {
             "ci/engines/openraft/Cargo.toml",
             "ci/engines/raft-rs/Cargo.toml",
             "sim/examples/bank/Cargo.toml",
+            "sim/examples/gossip/Cargo.toml",
             "sim/examples/primary-backup/Cargo.toml",
+            "sim/examples/shop/Cargo.toml",
         ];
         let never = Vec::from_iter([".git", "target"].into_iter().chain(of_users).map(str::to_owned));
         let mut ignored = Self { paths: never, endings: Vec::new() };

@@ -3,10 +3,13 @@
 use std::fs::{self, File};
 use std::hint::black_box;
 use std::io::{Read as _, Write as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use squall_services::commit_log::{DistributedLog, Log};
+use squall_raft::Raft;
+use squall_raft::server::stores::{MemDisk, MemLog, MemSnapshots};
+use squall_services::commit_log::{CommitLog, DistributedLog, Log, LogOptions};
 use tokio::task::JoinSet;
 
 use crate::size::{memory_mib, start};
@@ -87,4 +90,33 @@ pub async fn by_size(place: &Path) -> Result<()> {
         println!("| {mib} MiB | {appends} MiB/s | {} µs | {memory} MiB | {} ms |", read.as_micros(), began.elapsed().as_millis());
     }
     Ok(())
+}
+
+/// Finds the most bytes in a leader's folder, while clients append under a limit, a backup is taken, and a member joins.
+pub async fn space(place: &Path) -> Result<()> {
+    let (folder, mut most) = (place.join("leader"), 0);
+    let leader = CommitLog::builder(&folder)?.start().await?;
+    let log = DistributedLog::at(&leader)?;
+    log.retain(Some(64 << 20)).await?;
+    let append = async |mib| {
+        for _ in 0..4 * mib {
+            log.append_batch(&BATCH).await?;
+        }
+        Result::Ok(())
+    };
+    let copy = async {
+        let mut backup = log.cluster().backup().await?;
+        while backup.next().await?.is_some() {}
+        let joiner = CommitLog::open_on(MemDisk::new(), LogOptions::new())?;
+        let builder =
+            Raft::<CommitLog>::builder_with(place.join("learner"), CommitLog::NAME, joiner).learner().join(leader.address());
+        Result::Ok(builder.log_store(MemLog::default()).snapshot_store(MemSnapshots::default()).start().await?.shutdown().await?)
+    };
+    let mut work = std::pin::pin!(async { append(512).await.and(tokio::try_join!(append(512), copy)) });
+    while tokio::time::timeout(Duration::from_millis(5), &mut work).await.ok().transpose()?.is_none() {
+        let files = ["log", "records/log"].into_iter().flat_map(|part| fs::read_dir(folder.join(part))).flatten().flatten();
+        most = most.max(files.flat_map(|file| file.metadata()).map(|file| file.blocks() * 512).sum());
+    }
+    println!("a leader with 64 MiB of records has taken at most {} MiB", most >> 20);
+    Ok(leader.shutdown().await?)
 }

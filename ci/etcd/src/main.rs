@@ -4,6 +4,7 @@
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "it measures real time")]
 
 mod etcd;
+mod idle;
 mod log;
 mod messages;
 #[cfg(test)]
@@ -56,10 +57,16 @@ async fn main() -> Result<()> {
         [] => speed::of_the_handle(&place).await,
         ["snapshot"] => snapshot::measure(&place).await,
         ["store"] => speed::of_the_store(&place).await,
+        ["store-idle"] => idle::measure(&place).await,
         ["store-size"] => size::measure(&place).await,
         ["log"] => log::beside_a_file(&place),
+        ["log-space"] => log::space(&place).await,
         ["log-size"] => log::by_size(&place).await,
-        _ => return Err("expected no argument, `snapshot`, `store`, `store-size`, `log` or `log-size`".into()),
+        _ => {
+            return Err(
+                "expected no argument, `snapshot`, `store`, `store-idle`, `store-size`, `log`, `log-size` or `log-space`".into(),
+            );
+        }
     };
     std::fs::remove_dir_all(&place)?;
     measured

@@ -49,10 +49,14 @@ const PATTERNS: &[(&str, Ban, &str)] = &[
 /// The bans for sources that determine a run.
 const ALL_OF_A_RUN: &[Ban] = &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Executors, Ban::Entropy, Ban::Outside, Ban::Floats];
 
-/// The bans for each folder outside of the simulator. The first matching folder applies.
+/// The bans for each folder. The first matching one applies, and the rest of the simulator has those of a run.
 const SCOPES: &[(&str, &[Ban])] = &[
     ("raft/src/server/", &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Runtime, Ban::Entropy, Ban::Outside]),
     ("raft/services/src/", &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Runtime, Ban::Entropy, Ban::Outside]),
+    (
+        "sim/core/src/systems/handle/",
+        &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Runtime, Ban::Entropy, Ban::Outside, Ban::Floats],
+    ),
     ("raft/src/", ALL_OF_A_RUN),
     ("checkers/src/", ALL_OF_A_RUN),
 ];
@@ -63,6 +67,13 @@ pub type Edge = (&'static str, &'static [Ban], &'static str);
 /// All exceptions. The list should shrink, and each entry must still be needed.
 pub const EDGES: &[Edge] = &[
     ("raft/services/src/mutants.rs", &[Ban::Outside], "the variable that names a planted bug, in builds for tests only"),
+    ("sim/core/src/systems/application/value/write.rs", &[Ban::Floats], "a user's floats become texts, without arithmetic"),
+    (
+        "sim/core/src/systems/application/value/read.rs",
+        &[Ban::Floats, Ban::Threads],
+        "those texts become floats again; errors that serde drops are collected, during one call",
+    ),
+    ("sim/core/src/run/record/logs.rs", &[Ban::Threads], "a log line finds its node, during one call"),
     (
         "sim/core/src/systems/protocol/tasks.rs",
         &[Ban::Threads],
@@ -79,11 +90,13 @@ pub const EDGES: &[Edge] = &[
         "lookups of names, which only production's `Env` needs and which outlive whoever asked",
     ),
     ("raft/src/server/files/", &[Ban::Outside], "the folder of a server, which only production's `Env` carries"),
+    ("raft/src/server/files/peers.rs", &[Ban::Runtime], "begins the thread of a real file"),
     ("raft/src/server/network/tls/", &[Ban::Outside, Ban::Runtime], "reads certificates; TLS is no part of a simulation"),
     ("raft/src/server/native/disk_thread.rs", &[Ban::Threads], "waits for the disk, which blocks"),
     ("raft/src/server/native/work_thread.rs", &[Ban::Threads, Ban::Runtime], "applies commands, which may take seconds"),
     ("raft/src/server/shared_node/mod.rs", &[Ban::Threads], "asks whether a panic unwinds past it"),
     ("raft/services/src/commit_log/local/folder.rs", &[Ban::Entropy, Ban::Outside], "a log in a real folder, and its identity"),
+    ("raft/src/server/mutants.rs", &[Ban::Threads], "the mutant of one step of a handle; only with the feature `mutants`"),
     ("checkers/src/mutants.rs", &[Ban::Threads], "the mutant of a test; only with the feature `mutants`"),
     (
         "sim/core/src/systems/squall/madsim/",
@@ -92,18 +105,25 @@ pub const EDGES: &[Edge] = &[
     ),
     ("sim/core/src/systems/squall/madsim/mod.rs", &[Ban::Threads], "asks whether a panic unwinds past it"),
     ("sim/core/src/systems/squall/madsim/env.rs", &[Ban::Outside], "addresses of machines, which are names and no sockets"),
+    ("sim/core/src/systems/handle/calls/methods.rs", &[Ban::Outside], "its test reads the sources of the handle"),
     ("sim/src/campaign/sweep.rs", &[Ban::Threads], "threads between runs, never inside of one"),
-    ("sim/core/src/runner/cpu.rs", &[Ban::Clock], "CPU time between runs, never inside of one"),
+    ("sim/core/src/runner/cpu.rs", &[Ban::Clock, Ban::Threads], "CPU time between runs, never inside of one"),
     ("sim/src/campaign/in_order.rs", &[Ban::Threads], "threads for whole runs, whose results are taken in a fixed order"),
     ("sim/core/src/runner/apart.rs", &[Ban::Threads], "a thread for a whole run, which has no other"),
     ("sim/core/src/runner/panics.rs", &[Ban::Threads], "what a panic said, from the hook to the catch on the same thread"),
     ("sim/core/src/run/disorder.rs", &[Ban::Unordered], "the planted nondeterminism that comparisons must find"),
+    ("sim/language/src/erased/typed.rs", &[Ban::Floats], "names the methods that each deserializer must have"),
     ("sim/language/src/scenario/error.rs", &[Ban::Outside], "reads a scenario's file, or says what is wrong with it"),
     ("sim/src/scenario/load.rs", &[Ban::Outside], "scenarios are files, read before anything runs"),
     ("sim/src/seeds/", &[Ban::Outside], "records are files, written after a run and read before one"),
     ("sim/src/harness/mod.rs", &[Ban::Outside], "the arguments and the exit code of a user's test target"),
     ("sim/src/protocol.rs", &[Ban::Outside], "the exit code of a protocol's test target"),
     ("sim/src/harness/trials.rs", &[Ban::Outside], "the seeds of a user's tests, read before anything runs"),
+    ("sim/src/harness/programs.rs", &[Ban::Outside], "the exit code of the test target of programs"),
+    ("sim/src/programs/commands.rs", &[Ban::Outside], "executables and their files, read before anything runs"),
+    ("sim/linux/src/tracer/", &[Ban::Outside], "the real child of a program"),
+    ("sim/linux/src/tracer/watch.rs", &[Ban::Clock, Ban::Threads], "its core, and the watchdog that can only end its run"),
+    ("sim/linux/src/kernel/files/", &[Ban::Outside], "its libraries, which are only read"),
     ("sim/src/main.rs", &[Ban::Outside], "the exit code"),
     (
         "sim/src/cli/",
@@ -152,10 +172,8 @@ pub fn stale_edges(tree: &Tree, edges: &[Edge]) -> Vec<Finding> {
 }
 
 fn scope(path: &str) -> &'static [Ban] {
-    if is_in_simulator(path) {
-        return ALL_OF_A_RUN;
-    }
-    SCOPES.iter().find(|(folder, _)| path.starts_with(folder)).map_or(&[], |(_, bans)| bans)
+    let otherwise = if is_in_simulator(path) { ALL_OF_A_RUN } else { &[] };
+    SCOPES.iter().find(|(folder, _)| path.starts_with(folder)).map_or(otherwise, |(_, bans)| bans)
 }
 
 fn excepted(path: &str, ban: Ban) -> bool {

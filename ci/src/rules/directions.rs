@@ -12,8 +12,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("checkers", &[]),
     // This entry comes before `raft`, which contains its folder. It is a separate workspace, so that only a fuzzer builds it.
     ("raft/fuzz", &["squall-raft"]),
-    // Likewise. Its tests name itself, to turn the program on.
-    ("raft/ctl", &["squall-raft", "squall-checkers", "squall-ctl"]),
+    // Likewise. Its tests name itself, to turn the program on. That program reads the folders of commit logs.
+    ("raft/ctl", &["squall-raft", "squall-checkers", "squall-ctl", "squall-services"]),
     // Likewise. Its tests name itself, to turn the services on, and put them under the storm.
     ("raft/services", &["squall-raft", "squall-checkers", "squall-services", "squall-sim"]),
     // Likewise. They test the engine from outside and from inside.
@@ -26,6 +26,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("sim/language", &["squall-raft", "squall-checkers", "squall-entropy"]),
     ("sim/core/unit", BELOW_CORE),
     ("sim/core", BELOW_CORE),
+    ("sim/linux", &["squall-raft", "squall-entropy", "squall-core"]),
     // Its tests name itself, to turn the harness on.
     (
         "sim",
@@ -37,6 +38,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "squall-entropy",
             "squall-language",
             "squall-core",
+            "squall-linux",
             "squall-sim",
         ],
     ),
@@ -47,6 +49,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("ci/engines", &["squall-sim"]),
     // Likewise. It measures the handle beside etcd.
     ("ci/etcd", &["squall-raft", "squall-services"]),
+    // Likewise. It has the services as programs.
+    ("ci/programs", &["squall-raft", "squall-services"]),
     // Likewise. It judges mutants of the engine.
     ("ci/storm", &["squall-sim"]),
     // Likewise. It runs the engine beside its last release.

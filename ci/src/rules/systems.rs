@@ -1,4 +1,4 @@
-//! The simulator knows the nodes of our engine only in `sim/core/src/systems/squall`. Everything else there works for any system.
+//! The simulator knows the nodes of our engine only in its systems `squall` and `handle`. Everything else there works for any system.
 //!
 //! Not here: the directions between crates ([`super::directions`]).
 
@@ -15,6 +15,7 @@ const SHARED_NAMES: &[&str] = &["RoleKind", "Configuration", "ConfigurationError
 /// The sources that may know the engine, by the start of their paths, each with its reason.
 const EXCEPTIONS: &[(&str, &str)] = &[
     ("sim/core/src/systems/squall/", "the engine as a system"),
+    ("sim/core/src/systems/handle/", "the handle as a system"),
     ("sim/core/src/systems/application/", "a user's state machine runs on the engine"),
     ("sim/src/harness/", "the test target of that state machine"),
     ("sim/core/src/deprecated.rs", "released names"),

@@ -14,11 +14,10 @@ use std::time::Duration;
 use squall_sim::arena::ArenaKind;
 use squall_sim::arena::kind::Arenas;
 use squall_sim::campaign::exploration::RUNS_TO_MISS;
-use squall_sim::campaign::panics;
-use squall_sim::campaign::single::{How, judge};
+use squall_sim::campaign::single::How;
 use squall_sim::campaign::sweep::cpu_ns;
 use squall_sim::campaign::turns::Turns;
-use squall_sim::run::subject::KvSubject;
+use squall_sim::campaign::{key_value, panics};
 use squall_sim::scenario::Mark;
 
 /// As in the program `squall`.
@@ -68,8 +67,8 @@ fn storm(arenas: Arenas, base: u64, cpu_max_ns: u64, ended: &Sender<()>) -> Resu
         let plan = Arc::new(turns.plan_again(turn, attempt));
         let (name, seed) = (&plan.scenario, plan.seed);
         let arena = if attempt == 0 { arenas.of_run(&turns.named(turn).scenario, seed) } else { ArenaKind::World };
-        let judged =
-            judge(Arc::clone(&plan), &KvSubject, How { arena, ..How::default() }).expect("settings that the engine accepts");
+        let ran = key_value().judge(Arc::clone(&plan), How { arena, ..How::default() }, &|_| ());
+        let judged = ran.expect("settings that the engine accepts").judged;
         apart_ns += judged.cpu_ns_apart;
         if let Some(failure) = judged.failure {
             return Err(format!("turn {turn}, {name} seed {seed} in {arena}: {}: {}", failure.property, failure.message));

@@ -2,6 +2,8 @@
 //!
 //! `ci/upgrade/run` links this program with both engines, as the crates `old` and `new`.
 
+mod services;
+
 use std::fmt::Debug;
 use std::net::TcpListener;
 use std::path::Path;
@@ -86,6 +88,9 @@ async fn main() -> Outcome {
     // These ports lie below those that the system gives out, so no connection takes one while its member is down.
     let ports = (0..1_000).map(|port| format!("127.0.0.1:{}", 29_000 + std::process::id() % 100 * 10 + port));
     let site = &Site { folder: Path::new(&folder), list: ports.filter(|at| TcpListener::bind(at).is_ok()).take(3).collect() };
+
+    services::commit_log(site).await?;
+    services::objects(site).await?;
 
     println!("handles of both releases found one cluster, and each client gets answers that it can read");
     let (a, b, c) = tokio::join!(start_new::<2>(site, 0), start_old::<2>(site, 1), start_old::<2>(site, 2));
