@@ -337,7 +337,9 @@ mod sound {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, max_shrink_iters: 200, ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig {
+            cases: 48, max_global_rejects: 2, failure_persistence: None, max_shrink_time: 60_000, ..ProptestConfig::default()
+        })]
 
         /// Two runs of one seed are alike, with or without checkers, and differ from another seed. No property is violated that
         /// must hold under any faults.
@@ -346,6 +348,8 @@ mod sound {
             prop_assert_eq!(scenario.validate().map_err(|invalid| invalid.to_string()), Ok(()));
             let plan = Arc::new(Plan::draw("generated", &scenario, seed));
             let judged = judge(Arc::clone(&plan), &KvSubject, How { twice: true, ..How::default() }).expect("valid settings");
+            // Up to 48 operations may overlap on one key, and no search judges every such history. Another case takes its place.
+            prop_assume!(judged.verdict() != Verdict::GaveUp);
             let said = judged.failure.as_ref().map(|failure| format!("{}: {}", failure.property, failure.message));
             prop_assert!(matches!(judged.verdict(), Verdict::Pass | Verdict::Liveness | Verdict::Unavailable), "{:?}", said);
             let outcome = judged.outcome.expect("no panic");
