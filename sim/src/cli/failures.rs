@@ -64,6 +64,7 @@ pub(super) enum Recorded {
 pub(super) struct Failures {
     folder: PathBuf,
     recorded: Recorded,
+    how: How,
     parts: Mutex<FailureParts>,
 }
 
@@ -101,7 +102,12 @@ impl Failures {
             }
             eprintln!("{why}: failures will be named, but not recorded; --out says where else");
         }
-        Ok(Self { folder, recorded, parts: Mutex::default() })
+        Ok(Self { folder, recorded, how: How::default(), parts: Mutex::default() })
+    }
+
+    /// States the settings of the runs, so that records and stories have their mutant.
+    pub fn of_runs(self, how: How) -> Self {
+        Self { how, ..self }
     }
 
     /// Adds the records of an earlier part of the hunt, by cause. These causes need no other record.
@@ -181,7 +187,7 @@ impl Failures {
                 continue;
             };
             let recorded = seed_file.as_ref().and_then(|file| runs.get(Path::new(file)));
-            let told = describe(judged, recorded, is_done.then(|| How { arena: judged.arena, ..How::default() }), replay);
+            let told = describe(judged, recorded, is_done.then(|| How { arena: judged.arena, ..self.how }), replay);
             let _ = match count {
                 1 => write!(out, "\n{told}"),
                 _ => write!(out, "\n{count} failures are alike, and this is the first one:\n{told}"),
@@ -203,7 +209,11 @@ impl Failures {
             return None;
         }
         parts.worst = Some(parts.worst.map_or(failure.verdict, |worst| worst.min(failure.verdict)));
-        let written = Record::of(judged, None).filter(|_| is_recorded).map(|record| write(record, cause, &self.folder));
+        #[cfg(feature = "mutants")]
+        let bug = self.how.bug.map(squall_raft::mutants::Mutant::id);
+        #[cfg(not(feature = "mutants"))]
+        let bug = None;
+        let written = Record::of(judged, bug).filter(|_| is_recorded).map(|record| write(record, cause, &self.folder));
         let (file, error) = written.map_or((None, None), |written| written.map_or_else(|e| (None, Some(e)), |f| (Some(f), None)));
         let name = judged.plan.scenario.clone();
         let replay = file.as_ref().map_or_else(|| again.to_owned(), |file| replay_command(file));

@@ -53,6 +53,10 @@ pub(in crate::cli) struct Hunt {
         conflicts_with_all = ["scenarios", "time_limit", "runs", "failures", "seed", "jobs", "arena", "out", "state", "shard"]
     )]
     pub merge: Vec<PathBuf>,
+    /// Run this mutant in every node.
+    #[cfg(feature = "mutants")]
+    #[arg(long, value_name = "ID", conflicts_with_all = ["merge", "state"])]
+    pub bug: Option<String>,
     /// One line of JSON on standard output.
     #[arg(long)]
     pub json: bool,

@@ -37,6 +37,7 @@ const PANICS_MAX: usize = 16;
 pub(super) struct Explorer {
     scenarios: Scenarios,
     arenas: Arenas,
+    how: How,
     workers: usize,
     file: Option<PathBuf>,
     runs_max: u64,
@@ -72,7 +73,12 @@ impl Explorer {
         arguments.aftermath.check()?;
         let known = arguments.known.as_deref().map(open_causes).transpose()?.unwrap_or_default();
         state.records.extend(known.clone());
-        let failures = Failures::new(arguments.out.as_deref(), Recorded::OneOfCause)?.knowing(&state.records);
+        let how = How {
+            #[cfg(feature = "mutants")]
+            bug: arguments.bug.as_deref().map(crate::cli::bugs::named).transpose()?,
+            ..How::default()
+        };
+        let failures = Failures::new(arguments.out.as_deref(), Recorded::OneOfCause)?.knowing(&state.records).of_runs(how);
         let file = arguments.state.clone();
         if let Some(Err(why)) = file.as_ref().map(|file| write(&state, file)) {
             return Err(Refused(why));
@@ -81,6 +87,7 @@ impl Explorer {
         Ok(Arc::new(Self {
             scenarios,
             arenas: state.arenas(),
+            how,
             workers: arguments.jobs.map_or_else(cores, usize::from),
             file,
             runs_max: arguments.runs.unwrap_or(u64::MAX),
@@ -136,7 +143,7 @@ impl Explorer {
                 return Ok(());
             }
             let scenarios = &self.scenarios.named;
-            let sweep = Sweep { scenarios, jobs: &jobs, workers: self.workers, how: How::default(), stop: &self.stop };
+            let sweep = Sweep { scenarios, jobs: &jobs, workers: self.workers, how: self.how, stop: &self.stop };
             let ended = sweep.run_in_arenas(&|job| self.arena_of(*job), &Sums::new(scenarios), self.scenarios.tested(), self);
             ended.map_err(|(name, error)| format!("{name}: {error}"))?;
             self.save();
