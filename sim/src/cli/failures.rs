@@ -187,7 +187,7 @@ impl Failures {
                 continue;
             };
             let recorded = seed_file.as_ref().and_then(|file| runs.get(Path::new(file)));
-            let told = describe(judged, recorded, is_done.then(|| How { arena: judged.arena, ..self.how }), replay);
+            let told = describe(judged, recorded, is_done.then_some(How { arena: judged.arena, ..self.how }), replay);
             let _ = match count {
                 1 => write!(out, "\n{told}"),
                 _ => write!(out, "\n{count} failures are alike, and this is the first one:\n{told}"),
