@@ -98,6 +98,16 @@ impl Life {
             && !self.changes.is_calling()
             && self.site.with(|slot| slot.place != Place::Off).into_iter().all(is_ready)
             && job.machines.iter().any(|it| self.is_fit(cx, *it) || !self.must_serve(*it))
+            && self.site.wanted().into_iter().all(|it| job.machines.contains(&it) || self.can_be_found(cx, it))
+    }
+
+    /// Returns whether members that move have the address of this one, in their list or in their log. Its own addresses of them
+    /// become wrong, and the manual demands one right address between them.
+    fn can_be_found(&self, cx: &Cx<'_>, machine: u64) -> bool {
+        let logged = cx.judge.life.members().zip(id_of(cx, machine)).and_then(|(members, id)| members.address(id));
+        self.site.slot(machine).is_listed && self.site.settings.join != Join::Seed
+            || self.machine(machine).folder.kind != Kind::Joined
+            || logged.is_some_and(|address| self.site.is_at(machine, address))
     }
 
     /// Returns false if the manual has no way to do the job, or if there is nothing to do.
