@@ -4,9 +4,12 @@
 //! archive, and checks a new file before it is committed. Not here: the rules.
 //! Read next: `rules`.
 
+use std::cell::OnceCell;
 use std::fs;
 use std::io;
 use std::path::Path;
+
+use crate::tokens::{Token, tokens};
 
 /// A file and, if it is UTF-8, its text.
 #[derive(Debug, Clone)]
@@ -15,12 +18,29 @@ pub struct File {
     pub path: String,
     /// The content, or the offset of the first byte that is not UTF-8.
     pub text: Result<String, usize>,
+    /// Many rules need the tokens, and splitting the text takes most of their time.
+    tokens: OnceCell<Result<Vec<Token>, usize>>,
 }
 
 impl File {
     /// A file with the given text, for fixtures.
     pub fn new(path: &str, text: &str) -> Self {
-        Self { path: path.to_owned(), text: Ok(text.to_owned()) }
+        Self::of(path.to_owned(), Ok(text.to_owned()))
+    }
+
+    /// A file that may not be UTF-8.
+    #[must_use]
+    pub const fn of(path: String, text: Result<String, usize>) -> Self {
+        Self { path, text, tokens: OnceCell::new() }
+    }
+
+    /// The tokens of the text.
+    ///
+    /// # Errors
+    ///
+    /// The line at which the text is not valid Rust.
+    pub fn tokens(&self) -> Result<&[Token], usize> {
+        self.tokens.get_or_init(|| tokens(self.text())).as_deref().map_err(|line| *line)
     }
 
     /// The text; empty if it is not UTF-8.
@@ -116,7 +136,7 @@ fn walk(folder: &Path, prefix: &str, ignored: &Ignored, files: &mut Vec<File>) -
             walk(&entry.path(), &path, ignored, files)?;
         } else if kind.is_file() {
             let text = String::from_utf8(fs::read(entry.path())?).map_err(|error| error.utf8_error().valid_up_to());
-            files.push(File { path, text });
+            files.push(File::of(path, text));
         }
     }
     Ok(())

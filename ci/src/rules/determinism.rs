@@ -5,7 +5,7 @@
 //! Not here: floats in arguments, which `clippy::float_arithmetic` detects better.
 
 use crate::finding::Finding;
-use crate::tokens::{Token, find, tokens};
+use crate::tokens::{Token, find};
 use crate::tree::{File, Tree, is_in_simulator};
 
 /// A kind of nondeterminism.
@@ -186,17 +186,17 @@ fn hits(file: &File) -> Vec<Hit> {
     if !file.has_extension("rs") {
         return Vec::new();
     }
-    let tokens = tokens(file.text()).unwrap_or_default();
+    let tokens = file.tokens().unwrap_or_default();
     let mut hits = Vec::new();
     for (pattern, ban, instead) in PATTERNS {
         let length = pattern.split(' ').count();
-        for at in find(&tokens, pattern) {
+        for at in find(tokens, pattern) {
             let text: String = tokens[at..at + length].iter().map(|token| token.text.as_str()).collect();
             hits.push((tokens[at].line, *ban, text, *instead));
         }
     }
     let instead = "an integer with its unit in the name";
-    hits.extend(float_literals(&tokens).map(|token| (token.line, Ban::Floats, token.text.clone(), instead)));
+    hits.extend(float_literals(tokens).map(|token| (token.line, Ban::Floats, token.text.clone(), instead)));
     hits
 }
 

@@ -4,7 +4,7 @@
 
 use crate::finding::Finding;
 use crate::manifest::Manifest;
-use crate::tokens::{Kind, tokens};
+use crate::tokens::Kind;
 use crate::tree::File;
 
 /// The folder of each crate, and the workspace crates on which it may depend.
@@ -91,7 +91,7 @@ pub fn uses_allowed_crates(file: &File) -> Vec<Finding> {
     let Some(folder) = folder(&file.path).filter(|_| file.has_extension("rs")) else { return Vec::new() };
     let Some(allowed) = allowed(folder) else { return Vec::new() };
     let own = format!("squall-{}", folder.rsplit('/').next().unwrap_or(folder));
-    let tokens = tokens(file.text()).unwrap_or_default();
+    let tokens = file.tokens().unwrap_or_default();
     let forbidden = tokens.iter().enumerate().filter(|(at, token)| {
         let package = token.text.replace('_', "-");
         let is_path = tokens.get(at + 1).is_some_and(|next| next.text == ":" || next.text == ";");

@@ -47,13 +47,13 @@ pub fn are_not_listed_in_code(tree: &Tree) -> Vec<Finding> {
 }
 
 fn lists(file: &File, names: &BTreeSet<&str>) -> Vec<Finding> {
-    let tokens = tokens(file.text()).unwrap_or_default();
+    let tokens = file.tokens().unwrap_or_default();
     let named = |from: usize, to: usize| -> BTreeSet<&str> {
         tokens[from..to].iter().filter_map(|token| token.string()).filter(|text| names.contains(text)).collect()
     };
     let expected = "the bundled scenarios as `sim/build.rs` finds them";
     let opens = tokens.iter().enumerate().filter(|(_, token)| token.kind == Kind::Mark && token.text == "[");
-    let lists = opens.map(|(at, token)| (token.line, named(at, closing(&tokens, at)).len()));
+    let lists = opens.map(|(at, token)| (token.line, named(at, closing(tokens, at)).len()));
     let is_product = is_in_simulator(&file.path);
     let is_registry = |count: usize| count >= NAMES_IN_LIST && (is_product || count * 2 > names.len());
     let listed = lists.filter(|(_, count)| is_registry(*count));

@@ -3,7 +3,7 @@
 //! Read next: `determinism`, the rules that depend on the crate.
 
 use crate::finding::Finding;
-use crate::tokens::{closing, find, tokens};
+use crate::tokens::{closing, find};
 use crate::tree::File;
 
 /// A longer file should be split, because it contains a part that deserves its own name.
@@ -16,7 +16,7 @@ pub fn is_rust(file: &File) -> Vec<Finding> {
         return Vec::new();
     }
     match &file.text {
-        Ok(text) => tokens(text).err().map(|line| Finding::new(&file.path, line, "no Rust", "tokens")).into_iter().collect(),
+        Ok(_) => file.tokens().err().map(|line| Finding::new(&file.path, line, "no Rust", "tokens")).into_iter().collect(),
         Err(offset) => vec![Finding::new(&file.path, 1, format!("no UTF-8 at byte {offset}"), "UTF-8")],
     }
 }
@@ -48,16 +48,16 @@ pub fn runs_its_tests(file: &File) -> Vec<Finding> {
     if !file.has_extension("rs") {
         return Vec::new();
     }
-    let tokens = tokens(file.text()).unwrap_or_default();
+    let tokens = file.tokens().unwrap_or_default();
     let expected = "a test that runs and asserts; one for the night looks at SQUALL_NIGHTLY";
     let mut findings = Vec::new();
-    for start in find(&tokens, "# [") {
-        let attribute = &tokens[start..=closing(&tokens, start + 1)];
+    for start in find(tokens, "# [") {
+        let attribute = &tokens[start..=closing(tokens, start + 1)];
         for token in attribute.iter().filter(|token| matches!(token.text.as_str(), "ignore" | "should_panic")) {
             findings.push(Finding::new(&file.path, token.line, format!("`#[{}]`", token.text), expected));
         }
     }
-    for start in find(&tokens, "with_ignored_flag") {
+    for start in find(tokens, "with_ignored_flag") {
         findings.push(Finding::new(&file.path, tokens[start].line, "`with_ignored_flag`", expected));
     }
     findings.extend(ignored_examples(file));
@@ -82,8 +82,8 @@ pub fn is_finished(file: &File) -> Vec<Finding> {
     if !file.has_extension("rs") {
         return Vec::new();
     }
-    let tokens = tokens(file.text()).unwrap_or_default();
-    let starts = find(&tokens, "todo|unimplemented|dbg !").into_iter();
+    let tokens = file.tokens().unwrap_or_default();
+    let starts = find(tokens, "todo|unimplemented|dbg !").into_iter();
     starts.map(|at| Finding::new(&file.path, tokens[at].line, format!("`{}!`", tokens[at].text), "finished code")).collect()
 }
 
@@ -93,8 +93,8 @@ pub fn selects_in_order(file: &File) -> Vec<Finding> {
     if !file.has_extension("rs") {
         return Vec::new();
     }
-    let tokens = tokens(file.text()).unwrap_or_default();
-    let unordered = find(&tokens, "select !").into_iter().filter(|at| {
+    let tokens = file.tokens().unwrap_or_default();
+    let unordered = find(tokens, "select !").into_iter().filter(|at| {
         let opens = tokens.get(at + 2).is_some_and(|token| matches!(token.text.as_str(), "{" | "(" | "["));
         opens && tokens.get(at + 3).is_none_or(|token| token.text != "biased")
     });

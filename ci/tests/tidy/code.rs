@@ -28,7 +28,7 @@ fn a_source_has_900_lines_at_most() {
 fn a_source_is_rust_and_utf8() {
     assert_eq!(lines(sources::is_rust, CORE, "fn f() {\n"), [1]);
     assert_eq!(lines(sources::is_rust, CORE, "fn f() {}\n"), NONE);
-    let broken = File { path: CORE.to_owned(), text: Err(17) };
+    let broken = File::of(CORE.to_owned(), Err(17));
     assert_eq!(sources::is_rust(&broken)[0].to_string(), format!("{CORE}:1: found no UTF-8 at byte 17, expected UTF-8"));
 }
 

@@ -18,7 +18,7 @@ fn a_file_of_data_opens_with_its_story() {
     assert_eq!(lines(scenarios::opens_with_story, "sim/scenarios/calm.ron", "//\nScenario()\n"), [1]);
     assert_eq!(lines(scenarios::opens_with_story, "sim/scenarios/calm.ron", ""), [1]);
     assert_eq!(lines(scenarios::opens_with_story, "sim/scenarios/calm.ron", "// Fair weather.\nScenario()\n"), NONE);
-    let broken = File { path: "seeds/x.ron".to_owned(), text: Err(3) };
+    let broken = File::of("seeds/x.ron".to_owned(), Err(3));
     assert!(scenarios::opens_with_story(&broken)[0].found.contains("byte 3"));
 }
 
