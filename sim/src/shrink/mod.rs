@@ -153,16 +153,45 @@ impl Search<'_> {
     /// Replaces rates by the single mishaps that they have caused, and keeps those that the failure needs.
     fn spell_out_chance(&mut self) {
         for source in explicit::SOURCES {
-            let before = self.best.clone();
-            let Some(plan) = self.chronicle().and_then(|chronicle| source(&before.plan, &chronicle)) else { continue };
-            if self.first(32, &[edit(move |old| old.clone_from(&plan))], u64::MAX).is_some() {
-                self.halving(self.best.plan.faults.len(), |search, length| search.pass(4, |best| removals::faults(best, length)));
-                self.pass(8, simpler::conditions);
-                self.remove(8);
-                if self.best.plan.faults.len() > before.plan.faults.len() + EXPLICIT_MAX {
-                    self.keep(before);
-                }
+            let Some(plan) = self.chronicle().and_then(|chronicle| source(&self.best.plan, &chronicle)) else { continue };
+            // The plan first gains hundreds of faults. Nobody gets it in that state, because the search may be stopped at any time.
+            let mut trial = Search { best: self.best.clone(), found: &|_| (), ..*self };
+            let fails = trial.first(32, &[edit(move |old| old.clone_from(&plan))], u64::MAX).is_some();
+            if fails {
+                trial.halving(trial.best.plan.faults.len(), |search, length| {
+                    search.pass(4, |best| removals::faults(best, length))
+                });
+                trial.pass(8, simpler::conditions);
+                trial.remove(8);
+            }
+            (self.budget, self.runs) = (trial.budget, trial.runs);
+            if fails && trial.best.plan.faults.len() <= self.best.plan.faults.len() + EXPLICIT_MAX {
+                self.keep(trial.best);
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, Mutex};
+
+    use super::*;
+    use crate::campaign::key_value;
+    use crate::campaign::single::How;
+    use crate::run::record::course::Steering;
+    use crate::scenario::Scenario;
+
+    #[test]
+    fn a_search_that_is_stopped_never_leaves_the_many_faults_that_replace_a_rate() {
+        let text = r#"Scenario(nodes: 3, safety: "2s", clients: [Kv(count: 3)], network: (loss_ppm: 50_000),
+            faults: [(when: At("1s"), what: Kill(Leader))], never: ["leader_killed"])"#;
+        let plan = Arc::new(Plan::draw("lossy", &Scenario::parse("lossy.ron", text).expect("a valid scenario"), 1));
+        let (system, how, told) = (key_value(), How::default(), Mutex::new(Vec::new()));
+        let best = Found { probe: system.probe(&plan, how, Steering::default()).expect("a run"), plan };
+        let found = &|it: &Found| told.lock().expect("no panic").push((it.plan.faults.len(), it.plan.network.loss_ppm));
+        Search { system, how, control: None, jobs: 1, budget: 200_000, runs: 0, best, found, spent: &|_| true }
+            .spell_out_chance();
+        assert_eq!(*told.lock().expect("no panic"), [(1, 0)]);
     }
 }
