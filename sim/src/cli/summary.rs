@@ -24,7 +24,7 @@ pub(super) const BARE_NODES: &str = "bare nodes instead of handles: `tend` does 
 const FAULTS_MAX: usize = 5;
 
 /// The most scenarios that get a row each without `--verbose`.
-const ROWS_MAX: usize = 10;
+pub(super) const ROWS_MAX: usize = 10;
 
 /// The table and its notes.
 pub(super) fn whole(scenarios: &[Named], report: &Report, is_verbose: bool) -> String {
@@ -89,11 +89,16 @@ fn by_scenario(scenarios: &[Named], report: &Report) -> Vec<Row> {
 fn by_folder(scenarios: &[Named], report: &Report) -> Vec<Row> {
     let mut folders = BTreeMap::<&str, (usize, Row)>::new();
     for (named, tally) in scenarios.iter().zip(&report.tallies).filter(|(_, tally)| tally.runs > 0) {
-        let (count, row) = folders.entry(named.name.split_once('/').map_or(".", |(folder, _)| folder)).or_default();
+        let (count, row) = folders.entry(folder_of(&named.name)).or_default();
         *count += 1;
         row.add(named, tally);
     }
     folders.into_iter().map(|(folder, (count, row))| Row { name: format!("{}/ ({count})", shown::name(folder)), ..row }).collect()
+}
+
+/// The folder in whose row a scenario is counted.
+pub(super) fn folder_of(scenario: &str) -> &str {
+    scenario.split_once('/').map_or(".", |(folder, _)| folder)
 }
 
 /// A table of these rows, and a row for their sums.

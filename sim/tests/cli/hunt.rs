@@ -46,6 +46,15 @@ fn a_number_of_runs_ends_a_hunt_and_jobs_change_nothing() {
 }
 
 #[test]
+fn a_passing_hunt_in_all_scenarios_ends_in_thirty_lines() {
+    let folder = Folder::new("hunt-brief");
+    let said = folder.squall(&["hunt", "--seed", "7", "--runs", "3", "--state", "state.ron"]);
+    let summary = Vec::from_iter(said.err.lines().skip_while(|line| !line.starts_with("scenario ")));
+    assert!(said.code == 0 && (9..=28).contains(&summary.len()) && said.err.contains("\ndisks/ ("), "{said:?}");
+    assert!(folder.squall(&["hunt", "--merge", "state.ron", "--verbose"]).err.contains("\ndisks/any "));
+}
+
+#[test]
 fn failures_with_one_cause_are_one_record_and_one_entry() {
     let folder = folder("hunt-causes");
     folder.write("violates.ron", brief("    expect: Violates(\"log-matching\"),\n"));

@@ -27,6 +27,14 @@ fn a_bug_of_the_engine_is_hunted_in_the_world() {
 }
 
 #[test]
+fn an_ordinary_hunt_takes_a_mutant_and_records_it() {
+    let folder = Folder::new("hunt-with-bug");
+    let said = folder.squall(&["hunt", "calm", "--bug", "D02", "--runs", "1", "--arena", "world", "--shrink", "0", "--json"]);
+    assert_eq!(said.code, 10, "{said:?}");
+    assert!(folder.read(said.json()["causes"][0]["seed_file"].as_str().unwrap()).contains("bug: Some(\"D02\")"));
+}
+
+#[test]
 fn a_bug_of_the_driver_is_hunted_where_the_driver_runs() {
     hunted("T02", "madsim", 10, "acknowledged-durable");
     hunted("T05", "madsim", 11, "liveness");

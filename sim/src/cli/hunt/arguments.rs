@@ -57,6 +57,9 @@ pub(in crate::cli) struct Hunt {
     #[cfg(feature = "mutants")]
     #[arg(long, value_name = "ID", conflicts_with_all = ["merge", "state"])]
     pub bug: Option<String>,
+    /// Print a row for each scenario. Without this, more than 10 scenarios are summed up by folder.
+    #[arg(long)]
+    pub verbose: bool,
     /// One line of JSON on standard output.
     #[arg(long)]
     pub json: bool,

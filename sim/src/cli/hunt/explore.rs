@@ -203,7 +203,7 @@ impl Explorer {
             // Serialization fails only for maps with keys that JSON does not allow, and there are none.
             let _ = output::json(&summary);
         }
-        eprint!("{}", summary.describe());
+        eprint!("{}", summary.describe(arguments.verbose));
         if !self.failures.finish(Some(&arguments.aftermath).filter(|_| stopped != Some(Stopped::Interrupted)), self.workers) {
             stopped = Some(Stopped::Interrupted);
         }

@@ -28,7 +28,7 @@ pub(super) fn merge(arguments: &Hunt) -> Result<u8, Refused> {
     if arguments.json {
         output::json(&summary)?;
     }
-    eprint!("{}", summary.describe());
+    eprint!("{}", summary.describe(arguments.verbose));
     let missing: Vec<_> = summary.missing_shards.iter().map(ToString::to_string).collect();
     if !missing.is_empty() {
         eprintln!("\nmissing shards of {count}: {}", missing.join(", "));

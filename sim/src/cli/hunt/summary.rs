@@ -13,7 +13,8 @@ use crate::campaign::shard::Shard;
 use crate::campaign::vacuity;
 use crate::campaign::verdict::Verdict;
 use crate::cli::output::{PanicJson, Stopped};
-use crate::cli::shown;
+use crate::cli::summary::{ROWS_MAX, folder_of};
+use crate::cli::{brief, shown};
 use crate::run::text::Seconds;
 use crate::scenario::Mark;
 
@@ -138,17 +139,12 @@ impl HuntSummary {
     }
 
     /// A table of the scenarios, and all causes, the worst one last because people look there first.
-    pub fn describe(&self) -> String {
-        let Self { runs, failed, cpu_ns, marks, features, .. } = self;
+    pub fn describe(&self, is_verbose: bool) -> String {
+        let Self { cpu_ns, marks, .. } = self;
         let names: Vec<_> = self.results.iter().map(|result| shown::name(&result.name)).collect();
-        let width = names.iter().map(|name| name.chars().count()).max().unwrap_or(0).max("scenario".len());
-        let mut out = format!("{:<width$}  {:>9}  {:>9}  {:>9}\n", "scenario", "runs", "failed", "features");
+        let mut out = self.table(is_verbose);
         // Writing into a string cannot fail.
-        for (name, result) in names.iter().zip(&self.results) {
-            let _ = writeln!(out, "{name:<width$}  {:>9}  {:>9}  {:>9}", result.runs, result.failed, result.features);
-        }
-        let _ = writeln!(out, "{:<width$}  {runs:>9}  {failed:>9}  {features:>9}", "all");
-        let _ = writeln!(out, "{marks} marks were reached, in {} CPU", crate::cli::brief::times(&Seconds(*cpu_ns).to_string()));
+        let _ = writeln!(out, "{marks} marks were reached, in {} CPU", brief::times(&Seconds(*cpu_ns).to_string()));
         // The pairs are those of the engine's features.
         if !crate::cli::program::program().system.has_programs() {
             out += &self.describe_pairs();
@@ -167,9 +163,35 @@ impl HuntSummary {
             if let Some(file) = seed_file {
                 let _ = writeln!(out, "  recorded in {file}");
             }
+            let message = brief::times(message);
             let _ = writeln!(out, "  the simplest one, {} seed {seed}: {message}\n  again: {replay}", shown::name(name));
         }
         out
+    }
+
+    /// A row for each scenario, or for each folder if there are many, and a row for the sums.
+    fn table(&self, is_verbose: bool) -> String {
+        let counts = |result: &HuntedScenario| [result.runs, result.failed, result.features];
+        let mut rows = Vec::from_iter(self.results.iter().map(|result| (shown::name(&result.name).into_owned(), counts(result))));
+        if !is_verbose && rows.len() > ROWS_MAX {
+            let mut folders = BTreeMap::<&str, (usize, [u64; 3])>::new();
+            for result in &self.results {
+                let (scenarios, sums) = folders.entry(folder_of(&result.name)).or_default();
+                *scenarios += 1;
+                sums.iter_mut().zip(counts(result)).for_each(|(sum, count)| *sum = sum.saturating_add(count));
+            }
+            rows = folders
+                .into_iter()
+                .map(|(folder, (count, sums))| (format!("{}/ ({count})", shown::name(folder)), sums))
+                .collect();
+        }
+        rows.push(("all".to_owned(), [self.runs, self.failed, self.features]));
+        let width = rows.iter().map(|(name, _)| name.chars().count()).max().unwrap_or(0).max("scenario".len());
+        let head = format!("{:<width$}  {:>9}  {:>9}  {:>9}\n", "scenario", "runs", "failed", "features");
+        let line = |(name, [runs, failed, features]): (String, [u64; 3])| {
+            format!("{name:<width$}  {runs:>9}  {failed:>9}  {features:>9}\n")
+        };
+        [head].into_iter().chain(rows.into_iter().map(line)).collect()
     }
 
     fn describe_pairs(&self) -> String {
