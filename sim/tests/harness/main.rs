@@ -229,6 +229,21 @@ fn a_rate_shrinks_to_a_single_message_and_a_hunt_excuses_its_open_record() {
     package.run(("lone", "pinged"), &format!("{hunt}/missing"), 2);
 }
 
+fn a_known_stale_read_hides_no_other_one() {
+    let (package, forgets) = (Package::new("stale", CRASHES), ("lone", "memory and k5"));
+    let hunt = "squall hunt --runs 1 --seed 1 --shrink 0";
+    has(&package.run(forgets, hunt, 10), &["a restarted leader gives a wrong answer to a read"]);
+    let path = package.0.join(package.record());
+    let text = std::fs::read_to_string(&path).expect("a record");
+    std::fs::write(&path, text.replace("status: New", "status: Open(\"theirs\")")).expect("a file");
+    let hunt = format!("{hunt} --known seeds --out new");
+    package.run(forgets, &hunt, 0);
+    // The second mistake needs more keys, and no crash.
+    std::fs::write(package.0.join("scenarios/brief.ron"), r#"Scenario(nodes: 3, safety: "1s", clients: [Kv(keys: 5)])"#)
+        .expect("a file");
+    has(&package.run(forgets, &hunt, 10), &["the leader gives a wrong answer to a read"]);
+}
+
 fn a_record_whose_trace_has_changed_goes_on_guarding() {
     let (package, shifted) = (Package::new("shifted", ""), ("lone", "shifted"));
     package.run(("lone", "unlucky"), "squall hunt --runs 40 --seed 1 --jobs 1 --failures 1", 10);
@@ -314,6 +329,7 @@ fn main() -> ExitCode {
         faults_that_a_protocol_cannot_meet_are_counted,
         mistakes_in_a_protocol_are_named,
         a_rate_shrinks_to_a_single_message_and_a_hunt_excuses_its_open_record,
+        a_known_stale_read_hides_no_other_one,
         a_record_whose_trace_has_changed_goes_on_guarding,
         any_protocol::a_gossip_map_passes_and_its_bugs_break_its_own_rules,
         any_protocol::misspelt_names_of_a_protocol_are_refused_at_their_place,

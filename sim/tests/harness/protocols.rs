@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use squall_sim::protocol::{Capability, Io, Protocol, Request, Store};
+use squall_sim::protocol::{Answer, Capability, Io, Operation, Protocol, Request, Store};
 
 use crate::systems::mistake;
 
@@ -47,7 +47,10 @@ impl Protocol for Lone {
         match mistake() {
             "lost" => io.redirect(request.id, Some(9)),
             _ if io.me() != 1 => io.redirect(request.id, Some(1)),
-            "memory" => self.written(request, io),
+            "memory and k5" if matches!(&request.operation, Operation::Get { key } if key == "k5") => {
+                io.answer(request.id, Answer::Value(None))
+            }
+            "memory" | "memory and k5" => self.written(request, io),
             "silent" => {}
             "refuses" => io.refuse(request.id),
             "panic" => io.send(1, Ping(0)),

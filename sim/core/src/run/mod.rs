@@ -64,7 +64,7 @@ pub use crate::deprecated::orders;
 use crate::entropy::Entropy;
 use crate::plan::Plan;
 use crate::scenario::Mark;
-use crate::system::{Abilities, Caught, Described, HISTORY, Hooks, Judging, Notice, RequestOf, Setup, System, Watcher};
+use crate::system::{Abilities, Caught, Described, Hooks, Judging, Notice, RequestOf, Setup, System, Watcher};
 use crate::world::{ClientId, Observer, RequestHandle, Step, World, WorldEvent};
 
 /// How long clients continue after the healing, in largest election timeouts. The upper limit is half of the settle time.
@@ -427,7 +427,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             match self.judge_history() {
                 Some((violation, wrong_at_ns)) => {
                     self.wrong_at_ns = wrong_at_ns;
-                    self.ended = Some(Ending::found_by(HISTORY, violation));
+                    self.ended = Some(Ending::Violated(self.in_history(violation)));
                 }
                 // The search over the whole history treats events of one instant as concurrent, and its verdict counts.
                 None => self.clients.live = None,

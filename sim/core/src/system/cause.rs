@@ -29,8 +29,15 @@ pub struct Cause {
 pub enum Symptom {
     /// A healed cluster does not meet this demand.
     Unmet(Demand),
-    /// A client has got a wrong answer. All such histories count as one cause.
+    /// A client has got a wrong answer, and nothing else is known of it.
     WrongAnswer,
+    /// A read or a write has got a wrong answer.
+    WrongAnswerTo {
+        /// True if the operation changes nothing.
+        is_read: bool,
+        /// The role of the node that has answered, if the system names leaders.
+        by: Option<Answerer>,
+    },
     /// The code has panicked at this file and line.
     PanicAt(String),
     /// A run has a violation with this cause, and its file expects this other end.
@@ -41,6 +48,33 @@ pub enum Symptom {
     Own(String),
     /// Any other rule is broken.
     Rule(Template),
+}
+
+/// The role in which a node answers a client.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Answerer {
+    /// It leads, and none of the next three cases applies.
+    Leader,
+    /// It has committed nothing since its election.
+    NewLeader,
+    /// It has led in the same term before its last start.
+    RestartedLeader,
+    /// A later term has a leader.
+    FormerLeader,
+    /// It does not lead.
+    Follower,
+}
+
+impl Answerer {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Leader => "the leader",
+            Self::NewLeader => "a new leader",
+            Self::RestartedLeader => "a restarted leader",
+            Self::FormerLeader => "a former leader",
+            Self::Follower => "a follower",
+        }
+    }
 }
 
 impl Cause {
@@ -67,6 +101,10 @@ impl fmt::Display for Cause {
         match &self.symptom {
             Symptom::Unmet(demand) => f.write_str(demand.failure_name()),
             Symptom::WrongAnswer => f.write_str("no order of the operations"),
+            Symptom::WrongAnswerTo { is_read, by } => {
+                let (who, what) = (by.map_or("a node", Answerer::name), if *is_read { "read" } else { "write" });
+                write!(f, "{who} gives a wrong answer to a {what}")
+            }
             Symptom::Own(name) => write!(f, "{name:?}"),
             Symptom::PanicAt(place) => write!(f, "at {place}"),
             Symptom::OtherEnd(found, expected) => write!(f, "found {found}, expected {expected}"),

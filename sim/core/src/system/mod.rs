@@ -23,8 +23,8 @@ use squall_raft::process::Process;
 use squall_raft::types::NodeId;
 
 pub use self::caller::{Asked, Begin, Caller, Next, Turn};
+pub use self::cause::{Answerer, Cause, Symptom};
 pub(crate) use self::cause::{Caught, HISTORY};
-pub use self::cause::{Cause, Symptom};
 pub(crate) use self::check::{At, Check, checks};
 pub use self::described::{Described, Gist, Meaning, Question, Reported, View, Waits};
 pub use self::hooks::{Hooks, Notice, Proposal, Standing};

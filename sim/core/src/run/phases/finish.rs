@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 
-use squall_checkers::history::{History, Operation};
+use squall_checkers::history::{self, History, Operation};
 use squall_checkers::linearizability::{self, Limits, Verdict as Linearizability};
-use squall_checkers::model::Model;
+use squall_checkers::model::{Call, Model};
 use squall_checkers::violation::{Need, Property, Violation};
 
 use crate::arena::{Arena, Traffic};
 use crate::run::{Ending, Run};
 use crate::scenario::Mark;
-use crate::system::{Caught, Cause, HISTORY, Hooks, Judging, System, WrongAnswer};
+use crate::system::{Caught, Cause, HISTORY, Hooks, Judging, Symptom, System, WrongAnswer};
 
 /// Up to this many operations in flight on one key, a search may explore as many configurations as the options say.
 const IN_FLIGHT: u64 = 64;
@@ -117,7 +117,22 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         let is_known = self.clients.live.as_mut().is_some_and(|live| live.verdict() == Some(true));
         let (violation, wrong_at_ns) = (is_judged && !is_known).then(|| self.judge_history())??;
         self.wrong_at_ns = wrong_at_ns;
-        Some(Caught::by(HISTORY, violation))
+        Some(self.in_history(violation))
+    }
+
+    /// Gives a violation of the clients' history its cause.
+    #[cold]
+    pub(in crate::run) fn in_history(&self, violation: Box<Violation>) -> Box<Caught> {
+        Caught::by(HISTORY, violation).showing(self.wrong_answer())
+    }
+
+    /// Describes the wrong answer. `None` if there is none, or if the system judges its history by itself.
+    fn wrong_answer(&self) -> Option<Symptom> {
+        let (model, at_ns) = self.system.spec().zip(self.wrong_at_ns)?;
+        let mut ended = self.clients.history().iter().filter(|operation| operation.returned_at == at_ns);
+        let wrong = ended.find(|operation| matches!(operation.outcome, history::Outcome::Ok(_)))?;
+        let is_read = model.is_read_only(Call { input: &wrong.input, output: None });
+        Some(Symptom::WrongAnswerTo { is_read, by: self.sight().answerers.at(at_ns) })
     }
 
     fn close(&mut self) {

@@ -3,6 +3,7 @@
 //! The arena's events show most of it. Roles and starts are known only from a system's own reports, so its judge passes those on.
 //! Not here: checks ([`crate::system::Check`]).
 
+mod answerers;
 pub mod cluster;
 pub(crate) mod disks;
 pub(crate) mod marks;
@@ -12,6 +13,7 @@ use squall_checkers::violation::Violation;
 use squall_raft::observation::RoleKind;
 use squall_raft::process::Process;
 
+use self::answerers::Answerers;
 use self::cluster::Cluster;
 use self::disks::Disks;
 use self::marks::{End, Marks};
@@ -29,6 +31,7 @@ pub struct Sight {
     pub(crate) cluster: Cluster,
     pub(crate) marks: Marks,
     pub(crate) disks: Disks,
+    pub(crate) answerers: Answerers,
     /// The first violation.
     pub(crate) violation: Option<Box<Caught>>,
     /// Events for triggers, with their nodes. They are kept only if a fault waits for events.
@@ -49,6 +52,7 @@ impl Sight {
             cluster: Cluster::new(plan.nodes),
             marks: Marks::new(plan),
             disks: Disks::new(plan.nodes),
+            answerers: Answerers::new(plan.nodes),
             violation: None,
             happened: Vec::new(),
             halted: Vec::new(),
@@ -74,6 +78,9 @@ impl Sight {
     /// Notes an event for triggers.
     #[inline]
     pub fn happened(&mut self, event: Event, node: u64) {
+        if matches!(event, Event::Commit) {
+            self.answerers.committed(node);
+        }
         self.happened_with(event, "", node);
     }
 
@@ -116,6 +123,9 @@ impl Sight {
         }
         self.cluster.set_term(node, term);
         self.cluster.set_role(node, role);
+        if role == RoleKind::Leader {
+            self.answerers.elected(node, term);
+        }
         let event = match role {
             RoleKind::Follower => Event::BecomeFollower,
             RoleKind::PreCandidate => Event::BecomePreCandidate,
@@ -143,7 +153,10 @@ impl Sight {
                     self.happened(Event::Sync, node.0);
                 }
             }
+            WorldEvent::Replied { from, .. } => self.answerers.answered(from.0, &self.cluster),
+            WorldEvent::ReplyDelivered { from, .. } => self.answerers.arrived(from.0, at_ns),
             WorldEvent::Booted { node, .. } => {
+                self.answerers.started(node.0);
                 self.disks.booted(node.0);
                 self.cluster.set_up(node.0, true);
             }
