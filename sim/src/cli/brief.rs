@@ -3,10 +3,16 @@
 /// The units of times in messages, with their nanoseconds. Longer names come first.
 const UNITS: [(&str, u128); 5] = [(" ns", 1), ("ns", 1), ("us", 1_000), ("ms", 1_000_000), ("s", 1_000_000_000)];
 
-/// Rounds each time in a text: seconds to three decimals, and shorter spans to three digits. Quoted texts stay as they are.
+/// Rounds each time in a text: seconds to three decimals, and shorter spans to three digits. Quoted texts lose only their padding.
 pub(super) fn times(text: &str) -> String {
-    let (mut out, mut rest) = (String::new(), text);
+    let text = crate::run::text::without_padding(text);
+    let (mut out, mut rest) = (String::new(), text.as_str());
     while let Some(first) = rest.chars().next() {
+        if let Some((from_ns, until_ns, behind)) = interval(rest) {
+            out += &format!(", {} to {})", seconds(from_ns), seconds(until_ns));
+            rest = behind;
+            continue;
+        }
         let is_of_word = |c: char| c.is_alphanumeric() || "._/-".contains(c);
         let len = match time(rest) {
             Some((ns, len)) if !rest[len..].starts_with(char::is_alphanumeric) => {
@@ -35,6 +41,13 @@ fn time(text: &str) -> Option<(u128, usize)> {
     Some((digits * unit_ns / 10_u128.checked_pow(decimals.len().try_into().ok()?)?, number.len() + unit.len()))
 }
 
+/// The times with which the checker of histories ends an operation, as in `, 925384302..1256976472)`, and the text behind them.
+fn interval(text: &str) -> Option<(u128, u128, &str)> {
+    let (times, behind) = text.strip_prefix(", ")?.split_once(')')?;
+    let (from, until) = times.split_once("..")?;
+    Some((from.parse::<u64>().ok()?.into(), until.parse::<u64>().ok().filter(|ns| *ns >= 1_000_000)?.into(), behind))
+}
+
 fn seconds(ns: u128) -> String {
     let ms = (ns + 500_000) / 1_000_000;
     format!("{}.{:03}s", ms / 1_000, ms % 1_000)
@@ -52,6 +65,8 @@ mod tests {
         for (text, brief) in [
             ("since 9359305899 ns, for 1234567 ns.", "since 9.359s, for 1.23ms."),
             ("9.466960067s #12797  n2 (999999 ns)", "9.467s #12797  n2 (1ms)"),
+            ("(get -> \"c1-2......c3-4..…...\", 925384302..1256976472)", "(get -> \"c1-2+6c3-4..…...\", 0.925s to 1.257s)"),
+            ("c1-2.....…..... (wait...., 1..5)", "c1-2+… (wait...., 1..5)"),
             ("2.000000000s and 0.175627563s", "2.000s and 0.176s"),
             ("latency 312.345us to 10ms, 0 ns", "latency 312us to 10ms, 0s"),
         ] {

@@ -17,8 +17,8 @@ fn a_change_names_several_nodes_or_all_the_others() {
         (when: At("3s"), what: Change(voter: All, learner: [Node(1), Node(2)]))]"#;
     let said = squall("several-nodes", fields, &["replay"], &["--seed", "1", "--trace"]);
     assert_eq!(said.code, 0, "{}", said.err);
-    let orders: Vec<&str> = said.out.lines().filter(|line| line.contains("Change")).collect();
-    for wanted in ["gone: [NodeId(4), NodeId(5)]", "voters: [NodeId(1), NodeId(2), NodeId(3), NodeId(4), NodeId(5)]"] {
+    let orders: Vec<&str> = said.out.lines().filter(|line| line.contains("change the members")).collect();
+    for wanted in ["n4 leaves, n5 leaves", "n1 votes, n2 votes, n3 votes, n4 votes, n5 votes"] {
         assert!(orders.iter().any(|order| order.contains(wanted)), "{wanted}: {orders:#?}");
     }
     let said = squall("several-nodes", fields, &["run"], &["--seed", "1", "--strict", "--json"]);

@@ -35,6 +35,26 @@ fn a_run_shrinks_its_failure_and_tells_the_same_story_everywhere() {
 }
 
 #[test]
+fn a_story_has_the_lost_write_and_the_late_message_in_words() {
+    let folder = Folder::new("story-mishaps");
+    let scenario = r#"Scenario(nodes: 3, safety: "2s", clients: [Kv(count: 1, value_bytes: 300, load: Closed(think: "0s"))], never: ["leader_changed"], faults: [
+        (when: On(event: Append, who: Leader, after: "1s", plus: "200us"), what: PowerLoss(Met)),
+        (when: At("900ms"), what: Message(from: All, to: All, kind: "request-vote", fate: Late("60ms"))),
+    ])"#;
+    folder.write("lost.ron", scenario);
+    let story = folder.squall(&["replay", "lost.ron", "--seed", "1", "--story"]).out;
+    for part in ["512 bytes (never durable)", "unsynced bytes; this hits wal-", "(sent 60ms ago)", "+295"] {
+        assert!(story.contains(part), "found no {part:?} in\n{story}");
+    }
+    // The client begins each operation at the instant at which the one before ends.
+    let steps = Vec::from_iter(story.lines().filter_map(|line| Some((line.split_once(' ')?.0, line.split_once("     c1 ")?.1))));
+    let at_once = Vec::from_iter(steps.windows(2).filter(|pair| pair[0].0 == pair[1].0));
+    assert!(!at_once.is_empty() && at_once.iter().all(|pair| pair[0].1.starts_with("is done")), "{story}");
+    let trace = folder.squall(&["replay", "lost.ron", "--seed", "1", "--kind", "client", "--until", "1s"]).out;
+    assert!(trace.contains("\" put \"c1-") && !trace.contains("\\x") && !trace.contains("...."), "{trace}");
+}
+
+#[test]
 fn a_result_does_not_depend_on_jobs_and_loses_nothing() {
     let (folder, file, _) = recorded("shrink-jobs", &["--shrink", "0"]);
     let text =

@@ -29,6 +29,7 @@ mod tests;
 #[doc(hidden)]
 pub mod tree;
 mod volume;
+pub(crate) mod words;
 
 use std::sync::Arc;
 

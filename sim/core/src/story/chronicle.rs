@@ -3,12 +3,14 @@
 //! It has the same form for every system. Of a long run it has only the end. Not here: the causes of events that have waited
 //! ([`crate::run::record::causes`]).
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use squall_checkers::printable::cut;
 use squall_raft::process::Label as _;
 
+use super::losses::Issued;
+use crate::disk::PowerLoss;
 use crate::network::Fate;
 use crate::plan::Plan;
 use crate::plan::text::effect;
@@ -16,10 +18,11 @@ use crate::run::record::causes::{Because, Causes};
 use crate::run::record::course::Steering;
 use crate::run::record::logs::{self, Origin};
 use crate::run::record::state_at::NodeState;
-use crate::run::text::{Clients, about};
+use crate::run::text::{Clients, about, without_padding};
 use crate::runner::single::{How, Probe, taken_back};
 use crate::runner::system::AnySystem;
-use crate::system::{Described, Gist};
+use crate::scenario::Nanos;
+use crate::system::{Cause, Described, Gist};
 use crate::world::{Nodes, Observer, WorldEvent};
 
 /// The most events of a chronicle.
@@ -30,6 +33,9 @@ const TEXT_MAX: usize = 240;
 
 /// The same for a line of a state.
 const STATE_MAX: usize = 2_000;
+
+/// A message is late after so many times the longest usual latency.
+const LATE_FACTOR: u64 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[doc(hidden)]
@@ -75,6 +81,27 @@ pub struct Entry {
     pub cause: Option<usize>,
     /// The state of its node after it, if that has changed.
     pub state: Option<String>,
+    /// Set for a message that arrives late, and for a disk operation that a power loss undoes.
+    pub is_mishap: bool,
+}
+
+impl Entry {
+    fn new(at_ns: u64, node: u64, kind: Kind, text: &str) -> Self {
+        let text = cut(&without_padding(text), TEXT_MAX);
+        Self { number: None, at_ns, node, kind, text, cause: None, state: None, is_mishap: false }
+    }
+}
+
+/// The order of the entries of one instant.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    /// A fault or an operation comes before its events.
+    Start,
+    Event,
+    Outcome,
+    /// An operation may begin at the end of another one.
+    NextStart,
+    NextEvent,
 }
 
 #[doc(hidden)]
@@ -99,33 +126,72 @@ impl Chronicle {
             Some((probe, chronicler))
         })?;
         let from_ns = events.front().filter(|_| skipped > 0).map_or(0, |(entry, _)| entry.at_ns);
-        // The rank orders entries of the same instant: a fault or a question comes before its events, and an outcome behind them.
-        let mut all = Vec::from_iter(events.into_iter().map(|(entry, cause)| (1, entry, cause)));
+        let operations = &probe.course.operations;
+        let answered = operations.iter().filter(|called| called.outcome.is_some() && called.at_ns < called.ends_ns);
+        let ends = BTreeSet::from_iter(answered.map(|called| called.ends_ns));
+        let mut all = ranked(events, &ends);
         let mut add = |rank, at_ns, node, kind, text: String| {
-            let entry = Entry { number: None, at_ns, node, kind, text: cut(&text, TEXT_MAX), cause: None, state: None };
-            all.extend((from_ns..=until_ns).contains(&at_ns).then_some((rank, entry, None)));
+            all.extend((from_ns..=until_ns).contains(&at_ns).then(|| (rank, Entry::new(at_ns, node, kind, &text), None)));
         };
         for struck in &probe.course.faults {
             let (fault, node) = (&plan.faults[struck.fault], struck.nodes[0]);
             let nodes = Vec::from_iter(struck.nodes.iter().map(|node| format!("n{node}"))).join(", ");
-            add(0, struck.at_ns, node, Kind::Fault, format!("FAULT {} hits {nodes}: {}", fault.id, effect(&fault.what)));
+            add(
+                Rank::Start,
+                struck.at_ns,
+                node,
+                Kind::Fault,
+                format!("FAULT {} hits {nodes}: {}", fault.id, effect(&fault.what)),
+            );
             if struck.ends_ns > struck.at_ns {
-                add(0, struck.ends_ns, node, Kind::Fault, format!("FAULT {} ends", fault.id));
+                add(Rank::Start, struck.ends_ns, node, Kind::Fault, format!("FAULT {} ends", fault.id));
             }
         }
-        for called in &probe.course.operations {
-            add(0, called.at_ns, 0, Kind::Operation, format!("c{} begins {}", called.client, called.question));
+        for called in operations {
+            let is_next = ends.contains(&called.at_ns) && (called.at_ns < called.ends_ns || called.outcome.is_none());
+            let rank = if is_next { Rank::NextStart } else { Rank::Start };
+            add(rank, called.at_ns, 0, Kind::Operation, format!("c{} begins {}", called.client, called.question));
             if let Some(outcome) = &called.outcome {
-                add(2, called.ends_ns, 0, Kind::Operation, format!("c{} is done: {outcome}", called.client));
+                add(Rank::Outcome, called.ends_ns, 0, Kind::Operation, format!("c{} is done: {outcome}", called.client));
             }
+        }
+        if probe.cause.as_ref().is_some_and(Cause::is_in_history) {
+            // The chronicle ends with the wrong answer.
+            all.retain(|(rank, entry, _)| *rank <= Rank::Outcome || entry.at_ns < until_ns);
         }
         all.sort_by_key(|(rank, entry, _)| (entry.at_ns, *rank));
         let places = BTreeMap::from_iter(all.iter().enumerate().filter_map(|(at, (_, entry, _))| Some((entry.number?, at))));
-        let linked = |(at, (rank, entry, cause)): (usize, (u8, Entry, Option<u64>))| {
-            let cause = if rank == 2 { at.checked_sub(1) } else { cause.and_then(|number| places.get(&number).copied()) };
+        let linked = |(at, (rank, entry, cause)): (usize, (Rank, Entry, Option<u64>))| {
+            let cause =
+                if rank == Rank::Outcome { at.checked_sub(1) } else { cause.and_then(|number| places.get(&number).copied()) };
             Entry { cause, ..entry }
         };
-        Some(Self { entries: all.into_iter().enumerate().map(linked).collect(), skipped, before, probe })
+        let mut entries = Vec::from_iter(all.into_iter().enumerate().map(linked));
+        mark_late_messages(&mut entries, LATE_FACTOR * plan.network.latency.high.0);
+        Some(Self { entries, skipped, before, probe })
+    }
+}
+
+/// Ranks the events. At one of the `ends` of operations, a request begins the next operation.
+fn ranked(events: VecDeque<(Entry, Option<u64>)>, ends: &BTreeSet<u64>) -> Vec<(Rank, Entry, Option<u64>)> {
+    let mut next_ns = None;
+    let rank = |(entry, cause): (Entry, Option<u64>)| {
+        if entry.kind == Kind::Client && cause.is_none() && ends.contains(&entry.at_ns) {
+            next_ns = Some(entry.at_ns);
+        }
+        (if next_ns == Some(entry.at_ns) { Rank::NextEvent } else { Rank::Event }, entry, cause)
+    };
+    events.into_iter().map(rank).collect()
+}
+
+fn mark_late_messages(entries: &mut [Entry], usual_ns: u64) {
+    for at in 0..entries.len() {
+        let Entry { kind: Kind::Received { .. }, cause: Some(sent), at_ns, .. } = entries[at] else { continue };
+        let took_ns = at_ns - entries[sent].at_ns;
+        if took_ns > usual_ns {
+            entries[at].text += &format!(" (sent {} ago)", Nanos(took_ns));
+            entries[at].is_mishap = true;
+        }
     }
 }
 
@@ -145,16 +211,29 @@ pub struct Chronicler {
     inputs: BTreeMap<u64, u64>,
     /// The beginnings of open disk operations, by node and operation.
     disk_ops: BTreeMap<(u64, u64), u64>,
+    /// By node: the changes that a power loss may undo.
+    issued: BTreeMap<u64, Issued>,
     states: BTreeMap<u64, String>,
     /// The entries of the present step.
     in_step: usize,
 }
 
 impl Chronicler {
+    /// Marks the disk operations that a power loss has undone. Returns words that name their files.
+    fn mark_lost(&mut self, node: u64, loss: &PowerLoss) -> String {
+        let lost = self.issued.remove(&node).unwrap_or_default().lost(loss);
+        let is_lost = |entry: &Entry| lost.iter().any(|(event, _)| entry.number == Some(*event));
+        for (entry, _) in self.events.iter_mut().rev().filter(|(entry, _)| is_lost(entry)).take(lost.len()) {
+            entry.text += " (never durable)";
+            entry.is_mishap = true;
+        }
+        let files = Vec::from_iter(lost.iter().map(|(_, file)| file.to_string())).join(", ");
+        if files.is_empty() { files } else { format!("; this hits {files}") }
+    }
+
     fn add_logs(&mut self) {
         for (Origin { node, at_ns }, line) in logs::take().into_iter().filter(|(origin, _)| origin.at_ns <= self.until_ns) {
-            let (kind, text) = (Kind::Observed(Gist::Rare), cut(&line, TEXT_MAX));
-            let entry = Entry { number: None, at_ns, node, kind, text, cause: None, state: None };
+            let entry = Entry::new(at_ns, node, Kind::Observed(Gist::Rare), &line);
             self.events.push_back((entry, self.inputs.get(&node).copied()));
         }
     }
@@ -191,15 +270,23 @@ impl<P: Described> Observer<P> for Chronicler {
             WorldEvent::RequestDropped { sent, .. }
             | WorldEvent::ReplyDelivered { sent, .. }
             | WorldEvent::ReplyDropped { sent, .. } => (Kind::Client, Some(sent)),
-            WorldEvent::DiskStarted { op, .. } => {
+            WorldEvent::DiskStarted { op, what, .. } => {
+                self.issued.entry(node).or_default().began(number, what);
                 self.disk_ops.insert((node, op.seq), number);
                 (Kind::Disk, input)
             }
             WorldEvent::DiskDone { op, .. } => (Kind::DiskDone, self.disk_ops.remove(&(node, op.seq))),
             WorldEvent::Observed { observation, .. } => (Kind::Observed(P::gist(observation)), input),
-            WorldEvent::Booted { .. } => (Kind::Started, None),
+            WorldEvent::Booted { boot, .. } => {
+                self.issued.entry(node).or_default().booted(boot.number.0);
+                (Kind::Started, None)
+            }
             WorldEvent::Halted { .. } => (Kind::Stopped, input),
-            WorldEvent::Killed { .. } | WorldEvent::PowerLost { .. } => (Kind::Stopped, None),
+            WorldEvent::Killed { .. } => (Kind::Stopped, None),
+            WorldEvent::PowerLost { loss, .. } => {
+                text += &self.mark_lost(node, loss);
+                (Kind::Stopped, None)
+            }
             WorldEvent::DiskTouched { .. } | WorldEvent::DiskFaulted { .. } => (Kind::Fault, None),
             _ => (Kind::Condition, None),
         };
@@ -209,8 +296,7 @@ impl<P: Described> Observer<P> for Chronicler {
         if matches!(kind, Kind::Received { .. } | Kind::Timer | Kind::Asked | Kind::DiskDone | Kind::Started) {
             self.inputs.insert(node, number);
         }
-        let entry = Entry { number: Some(number), at_ns, node, kind, text: cut(&text, TEXT_MAX), cause: None, state: None };
-        self.events.push_back((entry, cause));
+        self.events.push_back((Entry { number: Some(number), ..Entry::new(at_ns, node, kind, &text) }, cause));
         self.in_step += 1;
         if self.events.len() > EVENTS_MAX
             && let Some((Entry { node, kind, .. }, _)) = self.events.pop_front()

@@ -5,6 +5,7 @@
 //! Read next: [`chronicle`], which has all events.
 
 pub mod chronicle;
+mod losses;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -23,6 +24,9 @@ const LENGTH_MAX: usize = 30;
 const NAMED: u32 = 120;
 const WORTH: u32 = 25;
 
+/// The weight of a lost write, and of a late message with an effect.
+const MISHAP: u32 = 96;
+
 impl Chronicle {
     /// The place of the entry at which the run has failed.
     pub fn violation(&self) -> Option<usize> {
@@ -39,6 +43,7 @@ impl Chronicle {
         // A stall comes from what has not happened, and a check without evidence may have compared any nodes.
         let all_count = self.probe.evidence.is_empty() || failure.is_some_and(|it| it.property == Property::Liveness);
         let (mut weights, mut passed_on) = (vec![0; end + 1], vec![0; end + 1]);
+        let mut has_effect = vec![false; end + 1];
         // By node: its last entry that has an influence on a named event.
         let (mut reach, mut repeats) = (BTreeMap::new(), BTreeMap::new());
         for (at, entry) in self.entries[..=end].iter().enumerate().rev() {
@@ -50,10 +55,13 @@ impl Chronicle {
             for at in entry.cause.into_iter().chain(is_named.then_some(at)) {
                 reach.entry(self.entries[at].node).and_modify(|last: &mut usize| *last = at.max(*last)).or_insert(at);
             }
-            let mut own = weight(entry, &numbers);
+            // A late message matters if it has changed its receiver.
+            let does_harm = entry.is_mishap && (entry.kind == Kind::Disk || has_effect[at]);
+            let mut own = if does_harm { MISHAP } else { weight(entry, &numbers) };
             if own > 0 {
-                let shape =
-                    String::from_iter(entry.text.chars().filter(char::is_ascii_alphabetic).take(if is_outside { 5 } else { 12 }));
+                // All mishaps of a node count as repetitions, because a slow link makes each message late.
+                let letters = entry.text.chars().filter(|letter| letter.is_ascii_alphabetic() && !does_harm);
+                let shape = String::from_iter(letters.take(if is_outside { 5 } else { 12 }));
                 let seen: &mut u32 = repeats.entry((entry.node, shape)).or_default();
                 own = own.saturating_sub(*seen * if is_outside { 6 } else { 14 });
                 *seen += 1;
@@ -63,6 +71,7 @@ impl Chronicle {
             let is_implied = !is_named && matches!(entry.kind, Kind::Sent { .. } | Kind::Disk);
             weights[at] = if is_implied { own } else { own.max(chained) } + u32::from(at == end);
             if let Some(cause) = entry.cause {
+                has_effect[cause] |= matches!(entry.kind, Kind::Observed(_) | Kind::Disk | Kind::Client | Kind::Stopped);
                 let step = if entry.kind == Kind::DiskDone { 30 } else { 10 };
                 passed_on[cause] = passed_on[cause].max(chained.saturating_sub(step)).max(own.saturating_sub(28));
             }

@@ -4,15 +4,19 @@
 
 use std::fmt::{self, Write};
 
+use squall_checkers::printable::cut;
 use squall_raft::process::{DiskOp, Label as _};
 
 #[expect(deprecated, reason = "it stays for those who use it")]
 pub use crate::deprecated::Reported;
-use crate::disk::FaultOutcome;
+use crate::disk::words;
 use crate::plan::Plan;
 use crate::system::Described;
 pub use crate::systems::squall::words::{line, name};
-use crate::world::{ClientId, WorldEvent};
+use crate::world::{ClientId, DropReason, WorldEvent};
+
+/// The most characters of a payload that are shown.
+const PAYLOAD_SHOWN: usize = 48;
 
 /// A virtual time as seconds with nine digits.
 #[derive(Clone, Copy, Debug)]
@@ -101,7 +105,7 @@ fn describe<P: Described>(out: &mut String, event: &WorldEvent<'_, P>, clients: 
             write!(out, "n{to} <- n{from} {} (#{sent}{})", message.label().kind, if *copy { ", copy" } else { "" })?;
         }
         WorldEvent::Dropped { from, to, message, sent, why } => {
-            write!(out, "n{to} <- n{from} {} (#{sent}) dropped: {why:?}", message.label().kind)?;
+            write!(out, "n{to} <- n{from} {} (#{sent}) dropped: {}", message.label().kind, reason(*why))?;
         }
         WorldEvent::Observed { node, observation } => write!(out, "n{node} {}", P::observation(observation))?,
         WorldEvent::DiskStarted { node, what, .. } => write!(out, "n{node} disk: {}", DiskOpText(what))?,
@@ -116,7 +120,7 @@ fn describe<P: Described>(out: &mut String, event: &WorldEvent<'_, P>, clients: 
             write!(out, "n{from} -> c{} answer {} {}", clients.number(*client), handle.0, P::reply(reply))?;
         }
         WorldEvent::RequestDropped { client, handle, to, why, .. } => {
-            write!(out, "c{} -> n{to} request {} dropped: {why:?}", clients.number(*client), handle.0)?;
+            write!(out, "c{} -> n{to} request {} dropped: {}", clients.number(*client), handle.0, reason(*why))?;
         }
         WorldEvent::Booted { node, boot } => write!(out, "n{node} starts (boot {})", boot.number)?,
         WorldEvent::Killed { node, .. } => write!(out, "n{node} is killed")?,
@@ -145,11 +149,8 @@ fn describe<P: Described>(out: &mut String, event: &WorldEvent<'_, P>, clients: 
         WorldEvent::DiskWeatherSet { node, weather } => {
             write!(out, "n{node} disk weather: fsync {} to {}", Seconds(weather.fsync_min_ns), Seconds(weather.fsync_max_ns))?;
         }
-        WorldEvent::DiskTouched { node, touch, .. } => write!(out, "n{node} disk goes wrong: {touch:?}")?,
-        WorldEvent::DiskFaulted { node, fault, dealt: FaultOutcome::Suppressed, .. } => {
-            write!(out, "n{node} disk: the atlas forbids {fault:?}")?;
-        }
-        WorldEvent::DiskFaulted { node, fault, dealt, .. } => write!(out, "n{node} disk: {fault:?}: {dealt:?}")?,
+        WorldEvent::DiskTouched { node, touch, .. } => write!(out, "n{node} disk {}", words::anomaly(*touch))?,
+        WorldEvent::DiskFaulted { node, fault, dealt, .. } => write!(out, "n{node} disk {}", words::fault(fault, *dealt))?,
         WorldEvent::DiskRelieved { node, .. } => write!(out, "n{node} disk is relieved of a fault")?,
         WorldEvent::ClockRateSet { node, rate_ppm } => write!(out, "n{node} clock runs at {rate_ppm} ppm")?,
         WorldEvent::ClockShifted { node, by_ns } => write!(out, "n{node} clock jumps by {}", Seconds(*by_ns))?,
@@ -183,6 +184,40 @@ fn describe<P: Described>(out: &mut String, event: &WorldEvent<'_, P>, clients: 
         WorldEvent::Woken { token } => return aside(write!(out, "alarm {token:x}")),
     }
     Ok(Importance::Main)
+}
+
+const fn reason(why: DropReason) -> &'static str {
+    match why {
+        DropReason::Cut => "the link is cut",
+        DropReason::Down => "the receiver is down",
+        DropReason::NoSuchNode => "there is no such node",
+        DropReason::Reset => "the connection was reset",
+    }
+}
+
+/// Bytes of a client as text. Long ones lose their middle, because their ends tell values apart.
+pub(crate) fn quoted(bytes: impl AsRef<[u8]>) -> String {
+    format!("\"{}\"", cut(&without_padding(&bytes.as_ref().escape_ascii().to_string()), PAYLOAD_SHOWN))
+}
+
+/// Writes the padding of values as plans do: `c2-17.....` becomes `c2-17+5`.
+#[doc(hidden)]
+#[must_use]
+pub fn without_padding(mut text: &str) -> String {
+    let mut out = String::new();
+    while let Some(at) = text.find("....") {
+        let rest = text[at..].trim_start_matches(['.', '…']);
+        let (before, dots) = (&text[..at], &text[at..text.len() - rest.len()]);
+        out += before;
+        match before.ends_with(|c: char| c.is_ascii_digit()) {
+            // The text was cut here, so the length is not known.
+            _ if dots.contains('…') || before.ends_with('…') => out += "+…",
+            true => _ = write!(out, "+{}", dots.len()),
+            false => out += dots,
+        }
+        text = rest;
+    }
+    out + text
 }
 
 fn aside(written: fmt::Result) -> Result<Importance, fmt::Error> {

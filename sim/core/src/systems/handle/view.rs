@@ -21,7 +21,7 @@ pub(super) fn of(local: &Local) -> View {
     }
     let mut lines = vec![format!("{place} as {status}")];
     let Status { cluster, id, role, term, leader, last_index, commit_index, applied_index, members, problems, .. } = status;
-    let named = |Member { id, kind, address, .. }| format!("{id} ({kind:?} at {})", address.as_deref().unwrap_or("no address"));
+    let named = |Member { id, kind, address, .. }| format!("{id} ({kind} at {})", address.as_deref().unwrap_or("no address"));
     lines.push(format!("knows the members {}", Vec::from_iter(members.into_iter().map(named)).join(", ")));
     lines.extend(problems.iter().map(|problem| format!("has the problem `{}`: {}", problem.kind.name(), problem.text)));
     let fields = json!({

@@ -19,7 +19,7 @@ use super::erased::{Asking, Call, Context, Letter, Reply, Report, Running, Wish}
 use super::journal::{Journal, Progress};
 use super::requests::OwnRequest;
 use super::system::OwnProtocol;
-use super::{Answer, Id, Request};
+use super::{Answer, Id, Order, Request};
 use crate::plan::Plan;
 use crate::run::sight::position;
 use crate::system::{Described, Gist, View};
@@ -186,15 +186,27 @@ impl Described for Host {
     fn request(asking: &Asking) -> impl fmt::Display {
         match asking {
             Asking::Leader(request) | Asking::Any(request) => {
-                shortened(&format!("#{} {:?}", request.id.number, request.operation))
+                format!("#{} {}", request.id.number, request.operation.words())
             }
             Asking::Own(request) => shortened(&format!("#{} {:?}", request.id.number, request.value)),
-            Asking::Order(_, order) => format!("order {order:?}"),
+            Asking::Order(_, Order::Campaign) => "order to campaign".to_owned(),
+            Asking::Order(_, Order::Snapshot) => "order to take a snapshot".to_owned(),
+            Asking::Order(_, Order::HandOver(to)) => format!("order to hand over to {to}"),
+            Asking::Order(_, Order::Members { voters, learners }) => {
+                format!("order for the voters {voters:?} and the learners {learners:?}")
+            }
         }
     }
 
     fn reply(reply: &Reply) -> impl fmt::Display {
-        if let Reply::Own(answer) = reply { shortened(&answer.text) } else { shortened(&format!("{reply:?}")) }
+        match reply {
+            Reply::Answer(answer) => answer.words(),
+            Reply::Own(answer) => shortened(&answer.text),
+            Reply::Redirect(Some(leader)) => format!("ask n{leader}"),
+            Reply::Redirect(None) => "ask another node".to_owned(),
+            Reply::Refusal | Reply::Order { has_begun: false, .. } => "refused".to_owned(),
+            Reply::Order { .. } => "begun".to_owned(),
+        }
     }
 
     fn observation(report: &Report) -> impl fmt::Display {

@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::run::text::quoted;
+
 /// The name of an operation. All attempts at it have the same one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -49,6 +51,18 @@ impl Operation {
     pub const fn is_read(&self) -> bool {
         matches!(self, Self::Get { .. })
     }
+
+    pub(super) fn words(&self) -> String {
+        match self {
+            Self::Get { key } => format!("{} get", quoted(key)),
+            Self::Put { key, value } => format!("{} put {}", quoted(key), quoted(value)),
+            Self::Append { key, value } => format!("{} append {}", quoted(key), quoted(value)),
+            Self::Cas { key, expected, value } => {
+                format!("{} cas {} to {}", quoted(key), expected.as_ref().map_or("absent".to_owned(), quoted), quoted(value))
+            }
+            Self::Delete { key } => format!("{} delete", quoted(key)),
+        }
+    }
 }
 
 /// The answer to an [`Operation`].
@@ -61,6 +75,16 @@ pub enum Answer {
     Value(Option<String>),
     /// True if the operation has set or removed a value.
     Changed(bool),
+}
+
+impl Answer {
+    pub(super) fn words(&self) -> String {
+        match self {
+            Self::Done => "done".to_owned(),
+            Self::Value(value) => value.as_ref().map_or("absent".to_owned(), quoted),
+            Self::Changed(has_changed) => if *has_changed { "changed" } else { "unchanged" }.to_owned(),
+        }
+    }
 }
 
 /// A key-value store in memory, for protocols that replicate a state machine.

@@ -2,12 +2,15 @@
 //!
 //! Not here: the lines of a trace ([`crate::run::text`]), and the state of a node ([`super::view`]).
 
+use std::any::type_name;
 use std::fmt;
 use std::sync::OnceLock;
 
 use bytes::Bytes;
 use squall_raft::applier::StateMachine;
 use squall_raft::applier::erased::AnyMachine;
+use squall_raft::applier::kv::{Answer, Kv, Operation};
+use squall_raft::membership::Change;
 use squall_raft::message::{Body, Message};
 use squall_raft::node::Node;
 use squall_raft::node::request::{Reply, Request};
@@ -16,12 +19,9 @@ use squall_raft::process::Label as _;
 use squall_raft::server::codec;
 use squall_raft::types::{LocalTime, NodeId};
 
-use crate::run::text::{Clients, name_of};
+use crate::run::text::{Clients, name_of, quoted};
 use crate::system::{Described, Gist, Meaning, Question, Reported, View, Waits};
 use crate::world::WorldEvent;
-
-/// The most bytes of a payload that are shown.
-const PAYLOAD_SHOWN: usize = 48;
 
 /// The texts of a user's commands, answers and states.
 pub(crate) trait OwnWords: Send + Sync {
@@ -39,11 +39,11 @@ impl<M: StateMachine> Described for Node<M> {
     }
 
     fn request(request: &Request) -> impl fmt::Display {
-        Requested(request)
+        Requested(request, Payloads::of::<M>())
     }
 
     fn reply(reply: &Reply) -> impl fmt::Display {
-        Answered(reply)
+        Answered(reply, Payloads::of::<M>())
     }
 
     fn observation(observation: &Observation) -> impl fmt::Display {
@@ -127,67 +127,128 @@ pub fn name<S: StateMachine>(event: &WorldEvent<'_, Node<S>>) -> String {
     name_of(event)
 }
 
-/// Bytes of a client. Long ones are cut: the beginning tells values apart.
-struct Payload<'a>(&'a Bytes);
-
-/// A payload in the user's words. Beside those, the engine's own payloads show only their length.
-fn payload(bytes: &Bytes, words: fn(&dyn OwnWords, &Bytes) -> Option<String>) -> String {
-    let Some(own) = OWN_WORDS.get() else { return Payload(bytes).to_string() };
-    words(&**own, bytes).map_or_else(|| format!("({} bytes)", bytes.len()), |text| format!("`{text}`"))
+/// The way to show the payloads of a system that has no words of a user.
+#[derive(Clone, Copy)]
+pub(crate) enum Payloads {
+    /// Operations and answers of the bundled key-value store.
+    KeyValue,
+    Bytes,
+    Length,
 }
 
-fn command_text(bytes: &Bytes) -> String {
-    payload(bytes, |own, bytes| own.command(bytes))
-}
+impl Payloads {
+    #[expect(clippy::disallowed_methods, reason = "both names come from one compiler, and `M` may have no `TypeId`")]
+    fn of<M>() -> Self {
+        if type_name::<M>() == type_name::<Kv>() { Self::KeyValue } else { Self::Bytes }
+    }
 
-fn answer_text(bytes: &Bytes) -> String {
-    payload(bytes, |own, bytes| own.answer(bytes))
-}
+    fn command(self, bytes: &Bytes) -> String {
+        self.text(bytes, |own, bytes| own.command(bytes), |bytes| Operation::decode(bytes).as_ref().map(kv_operation))
+    }
 
-impl fmt::Display for Payload<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self(bytes) = self;
-        if bytes.len() <= PAYLOAD_SHOWN {
-            write!(f, "{bytes:?}")
-        } else {
-            write!(f, "{:?}.. ({} bytes)", bytes.slice(..PAYLOAD_SHOWN), bytes.len())
-        }
+    fn answer(self, bytes: &Bytes) -> String {
+        self.text(bytes, |own, bytes| own.answer(bytes), |bytes| Answer::decode(bytes).as_ref().map(kv_answer))
+    }
+
+    /// Beside a user's payloads, those of the engine show only their length.
+    fn text(self, bytes: &Bytes, own: fn(&dyn OwnWords, &Bytes) -> Option<String>, kv: fn(&Bytes) -> Option<String>) -> String {
+        let text = match (OWN_WORDS.get(), self) {
+            (Some(words), _) => own(&**words, bytes).map(|text| format!("`{text}`")),
+            (None, Self::KeyValue) => kv(bytes),
+            (None, Self::Bytes) => Some(quoted(bytes)),
+            (None, Self::Length) => None,
+        };
+        text.unwrap_or_else(|| format!("({} bytes)", bytes.len()))
     }
 }
 
-pub(crate) struct Requested<'a>(pub &'a Request);
+fn kv_operation(operation: &Operation) -> String {
+    match operation {
+        Operation::Get { key } => format!("{} get", quoted(key)),
+        Operation::Put { key, value } => format!("{} put {}", quoted(key), quoted(value)),
+        Operation::Append { key, value } => format!("{} append {}", quoted(key), quoted(value)),
+        Operation::Cas { key, expected, value } => {
+            format!("{} cas {} to {}", quoted(key), expected.as_deref().map_or("absent".to_owned(), quoted), quoted(value))
+        }
+        Operation::Delete { key } => format!("{} delete", quoted(key)),
+    }
+}
+
+fn kv_answer(answer: &Answer) -> String {
+    let word = match answer {
+        Answer::Value(Some(value)) => return quoted(value),
+        Answer::Value(None) => "absent",
+        Answer::Done => "done",
+        Answer::Changed(true) => "changed",
+        Answer::Changed(false) => "unchanged",
+        Answer::Malformed => "malformed",
+    };
+    word.to_owned()
+}
+
+fn change_text(change: &Change) -> String {
+    let Change { voters, witnesses, learners, gone, renewed, .. } = change;
+    let moved = Vec::from_iter(change.addresses.iter().map(|(node, _)| *node));
+    let lists = [
+        (voters, "votes"),
+        (witnesses, "is a witness"),
+        (learners, "learns"),
+        (gone, "leaves"),
+        (renewed, "is renewed"),
+        (&moved, "gets an address"),
+    ];
+    Vec::from_iter(lists.into_iter().flat_map(|(nodes, what)| nodes.iter().map(move |node| format!("n{node} {what}")))).join(", ")
+}
+
+pub(crate) struct Requested<'a>(pub &'a Request, pub Payloads);
 
 impl fmt::Display for Requested<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Request::Register => f.write_str("register"),
             Request::Command { session, sequence, command, .. } => {
-                write!(f, "session {session} command {sequence} {}", command_text(command))
+                write!(f, "session {session} command {sequence} {}", self.1.command(command))
             }
-            Request::Query { query } => write!(f, "query {}", command_text(query)),
-            Request::LeaseQuery { query } if OWN_WORDS.get().is_some() => write!(f, "lease query {}", command_text(query)),
-            Request::FollowerQuery { query } if OWN_WORDS.get().is_some() => write!(f, "follower query {}", command_text(query)),
-            Request::LocalQuery { query } if OWN_WORDS.get().is_some() => write!(f, "local query {}", command_text(query)),
+            Request::Query { query } => write!(f, "query {}", self.1.command(query)),
+            Request::LeaseQuery { query } => write!(f, "lease query {}", self.1.command(query)),
+            Request::FollowerQuery { query } => write!(f, "follower query {}", self.1.command(query)),
+            Request::LocalQuery { query } => write!(f, "local query {}", self.1.command(query)),
             Request::Campaign => f.write_str("campaign"),
+            Request::Snapshot => f.write_str("take a snapshot"),
+            Request::HandOver { to: Some(to), .. } => write!(f, "hand over to n{to}"),
+            Request::HandOver { to: None, .. } => f.write_str("hand over"),
+            Request::Change(change) => write!(f, "change the members: {}", change_text(change)),
+            Request::Members => f.write_str("list the members"),
+            Request::Status => f.write_str("status"),
+            Request::ReadSnapshot { last, offset } => write!(f, "read the snapshot up to {last} from byte {offset}"),
+            Request::WaitApplied { index } => write!(f, "wait until {index} is applied"),
             other => write!(f, "{other:?}"),
         }
     }
 }
 
-pub(crate) struct Answered<'a>(pub &'a Reply);
+pub(crate) struct Answered<'a>(pub &'a Reply, pub Payloads);
 
 impl fmt::Display for Answered<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Reply::Registered { session } => write!(f, "session {session}"),
-            Reply::Applied { index, output } => write!(f, "applied at {index}: {}", answer_text(output)),
-            Reply::Answered { applied, output } => write!(f, "read at {applied}: {}", answer_text(output)),
-            Reply::Refused(why) => write!(f, "refused: {why:?}"),
+            Reply::Applied { index, output } => write!(f, "applied at {index}: {}", self.1.answer(output)),
+            Reply::Answered { applied, output } => write!(f, "read at {applied}: {}", self.1.answer(output)),
+            Reply::Refused(why) => write!(f, "refused: {why}"),
             Reply::SnapshotBytes(bytes) => write!(f, "{} bytes of a snapshot", bytes.len()),
             Reply::Unknown => f.write_str("unknown"),
             Reply::SessionExpired => f.write_str("session expired"),
             Reply::Forgotten => f.write_str("forgotten"),
             Reply::Campaigning => f.write_str("campaigning"),
+            Reply::SnapshotTaken { index } => write!(f, "has taken a snapshot up to {index}"),
+            Reply::NothingNew { index } => write!(f, "has a snapshot up to {index} already"),
+            Reply::HandedOver { to } => write!(f, "handed over to n{to}"),
+            Reply::NotHandedOver(why) => write!(f, "not handed over: {why}"),
+            Reply::Changed { index } => write!(f, "members changed at {index}"),
+            Reply::NotChanged(why) => write!(f, "members not changed: {why}"),
+            Reply::Members { since, .. } => write!(f, "the members of entry {since}"),
+            Reply::Status(status) => write!(f, "the status of member {}", status.id),
             other => write!(f, "{other:?}"),
         }
     }

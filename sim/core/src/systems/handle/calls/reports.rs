@@ -185,9 +185,11 @@ impl fmt::Display for Invocation {
             write!(f, " for entry {}", self.index)?;
         }
         self.term.iter().try_for_each(|term| write!(f, " in term {term}"))?;
-        if self.reading != Reading::default() {
-            write!(f, " by {:?}", self.reading)?;
-        }
+        f.write_str(match self.reading {
+            Reading::Lease => " by a lease",
+            Reading::AnyMember => " at any member",
+            _ => "",
+        })?;
         self.patience.limit_ns.iter().try_for_each(|ns| write!(f, " within {}", Nanos(*ns)))
     }
 }

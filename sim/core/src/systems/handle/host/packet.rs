@@ -10,7 +10,7 @@ use squall_raft::process::{Label, Lane, MessageLabel};
 use squall_raft::server::codec::{Incoming, Limits, Receiver};
 
 use super::stream::End;
-use crate::systems::squall::words::{Answered, Requested};
+use crate::systems::squall::words::{Answered, Payloads, Requested};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -87,8 +87,8 @@ impl fmt::Display for Packet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts = Vec::from_iter(self.items().map(|item| match item {
             Incoming::Message(message) => message.to_string(),
-            Incoming::Request { id, request } => format!("request {id}: {}", Requested(&request)),
-            Incoming::Reply { id, reply } => format!("reply {id}: {}", Answered(&reply)),
+            Incoming::Request { id, request } => format!("request {id}: {}", Requested(&request, Payloads::Length)),
+            Incoming::Reply { id, reply } => format!("reply {id}: {}", Answered(&reply, Payloads::Length)),
             Incoming::Hello(_) => "hello".to_owned(),
             Incoming::Ping => "ping".to_owned(),
             _ => "an unknown message".to_owned(),
