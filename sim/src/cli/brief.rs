@@ -3,6 +3,9 @@
 /// The units of times in messages, with their nanoseconds. Longer names come first.
 const UNITS: [(&str, u128); 5] = [(" ns", 1), ("ns", 1), ("us", 1_000), ("ms", 1_000_000), ("s", 1_000_000_000)];
 
+/// The words before the time at which the checker of histories lists the possible states.
+const BEFORE: &str = "just before ";
+
 /// Rounds each time in a text: seconds to three decimals, and shorter spans to three digits. Quoted texts lose only their padding.
 pub(super) fn times(text: &str) -> String {
     let text = crate::run::text::without_padding(text);
@@ -10,6 +13,11 @@ pub(super) fn times(text: &str) -> String {
     while let Some(first) = rest.chars().next() {
         if let Some((from_ns, until_ns, behind)) = interval(rest) {
             out += &format!(", {} to {})", seconds(from_ns), seconds(until_ns));
+            rest = behind;
+            continue;
+        }
+        if let Some((ns, behind)) = instant(rest) {
+            out += &format!("{BEFORE}{} ", seconds(ns));
             rest = behind;
             continue;
         }
@@ -48,6 +56,12 @@ fn interval(text: &str) -> Option<(u128, u128, &str)> {
     Some((from.parse::<u64>().ok()?.into(), until.parse::<u64>().ok().filter(|ns| *ns >= 1_000_000)?.into(), behind))
 }
 
+/// The time behind [`BEFORE`], and the text behind it.
+fn instant(text: &str) -> Option<(u128, &str)> {
+    let (ns, behind) = text.strip_prefix(BEFORE)?.split_once(' ')?;
+    Some((ns.parse::<u64>().ok()?.into(), behind))
+}
+
 fn seconds(ns: u128) -> String {
     let ms = (ns + 500_000) / 1_000_000;
     format!("{}.{:03}s", ms / 1_000, ms % 1_000)
@@ -67,6 +81,7 @@ mod tests {
             ("9.466960067s #12797  n2 (999999 ns)", "9.467s #12797  n2 (1ms)"),
             ("(get -> \"c1-2......c3-4..…...\", 925384302..1256976472)", "(get -> \"c1-2+6c3-4..…...\", 0.925s to 1.257s)"),
             ("c1-2.....…..... (wait...., 1..5)", "c1-2+… (wait...., 1..5)"),
+            ("just before 1543068808 the value", "just before 1.543s the value"),
             ("2.000000000s and 0.175627563s", "2.000s and 0.176s"),
             ("latency 312.345us to 10ms, 0 ns", "latency 312us to 10ms, 0s"),
         ] {

@@ -3,10 +3,11 @@
 //! A pass tries a list of edits, and keeps each one after which the run still fails. Nearly every edit shifts the timing of all
 //! later events, so a plan that passes gets more tries with other luck. Their number grows whenever a round has gained nothing.
 //!
-//! This file has the order of the passes. `search` runs candidates. The others make edits: `removals`, `times`, `simpler`, and
+//! This file has the order of the passes. `search` runs candidates. The others make edits: `halves`, `removals`, `times`, `simpler`, and
 //! `explicit`, which turns chance into faults. Not here: records and progress (`cli::shrink`).
 
 mod explicit;
+mod halves;
 pub(crate) mod removals;
 mod search;
 mod simpler;
@@ -108,10 +109,18 @@ impl Search<'_> {
     }
 
     fn round(&mut self, tries: usize) {
+        self.pass(1, times::near_triggers);
+        loop {
+            let before = self.best.probe.course.events;
+            self.pass(tries, halves::all);
+            self.pass(1, removals::unused);
+            if self.best.probe.course.events * 2 >= before {
+                break;
+            }
+        }
         self.fail_sooner(4 * tries);
         self.pass(1, removals::unused);
         self.pass(4 * tries, removals::nodes);
-        self.pass(1, times::near_triggers);
         self.pass(tries, removals::whole_kinds);
         self.halving(self.best.plan.faults.len(), |search, length| search.pass(tries, |best| removals::faults(best, length)));
         self.cut_time(tries);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Edit, Found, edit};
-use crate::plan::{Client, Pace, Plan, When};
+use crate::plan::{Client, Operation, Pace, Plan, When};
 use crate::scenario::{Cut, Nanos, Range, Target, What, Whose};
 
 /// The time behind a failure that stays in the safety phase, so that it may come a little later.
@@ -23,12 +23,15 @@ pub(super) fn unused(Found { plan, probe }: &Found) -> Vec<Edit> {
     ]
 }
 
+pub(super) fn three_nodes() -> Edit {
+    edit(|plan| (4..=plan.nodes).rev().for_each(|node| remove_node(plan, node)))
+}
+
 /// Leaves three nodes, or removes any single one.
 pub(super) fn nodes(best: &Found) -> Vec<Edit> {
-    let three = edit(|plan| (4..=plan.nodes).rev().for_each(|node| remove_node(plan, node)));
     let two_fewer = edit(|plan| (plan.nodes.max(3) - 1..=plan.nodes).rev().for_each(|node| remove_node(plan, node)));
     let ends = [best.plan.nodes, 1].into_iter().filter(|_| best.plan.nodes > 1);
-    [three, two_fewer].into_iter().chain(ends.map(|node| edit(move |plan| remove_node(plan, node)))).collect()
+    [three_nodes(), two_fewer].into_iter().chain(ends.map(|node| edit(move |plan| remove_node(plan, node)))).collect()
 }
 
 /// Removes a node. Later ones move up, and its faults hit a neighbour.
@@ -97,7 +100,7 @@ pub(super) fn operations(best: &Found, length: usize) -> Vec<Edit> {
         edit(move |plan| {
             let mut places = 0..;
             for client in &mut plan.clients {
-                retain(client, || places.next().is_some_and(|place| !(from..from + length).contains(&place)));
+                retain(client, |_| places.next().is_some_and(|place| !(from..from + length).contains(&place)));
             }
         })
     };
@@ -105,10 +108,10 @@ pub(super) fn operations(best: &Found, length: usize) -> Vec<Edit> {
 }
 
 /// Asks for each operation in turn whether it stays. Those that stay keep their times.
-fn retain(client: &mut Client, mut stays: impl FnMut() -> bool) {
+pub(super) fn retain(client: &mut Client, mut stays: impl FnMut(&Operation) -> bool) {
     let (mut carried_ns, lanes) = (0, if let Pace::Window(lanes) = client.pace { lanes } else { 1 });
     client.operations.retain_mut(|operation| {
-        let stays = stays();
+        let stays = stays(operation);
         if stays {
             operation.think.0 += std::mem::take(&mut carried_ns);
         } else {

@@ -3,7 +3,7 @@
 use super::times::{dues, each_struck, set_dues};
 use super::{Edit, Found, edit};
 use crate::plan::short::{CALM_DISK, CALM_ENGINE, CALM_NETWORK, DiskChanges, NetworkChanges, RETRIES, TIMEOUT};
-use crate::plan::{Client, Op, Operation, Pace, Value};
+use crate::plan::{Client, Op, Operation, Pace, Plan, Value};
 use crate::scenario::check::SEGMENT_BYTES;
 use crate::scenario::engine::EngineChanges;
 use crate::scenario::fault::Fields;
@@ -55,6 +55,14 @@ pub(super) fn thresholds(best: &Found) -> Vec<Edit> {
             }
         }),
     ]
+}
+
+/// Lowers all thresholds at once, also those that are calm.
+pub(super) fn lower_thresholds(plan: &mut Plan, divisor: u64) {
+    let engine = &mut plan.engine;
+    engine.snapshot_entries = engine.snapshot_entries.div_ceil(divisor);
+    engine.trailing_entries /= divisor;
+    engine.segment_bytes = (engine.segment_bytes / divisor).next_multiple_of(SEGMENT_BYTES.0);
 }
 
 /// Replaces faults by milder or plainer ones.
