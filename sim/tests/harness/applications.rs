@@ -143,9 +143,8 @@ pub fn the_record_of_an_async_client_shrinks() {
 pub fn service_code_must_keep_the_promises_of_apply() {
     let package = package("app-service", CUT);
     package.run(("app-service", ""), "", 0);
-    for (mistake, expected) in [("retry", "takes effect twice"), ("denial", "excludes that")] {
-        has(&package.run(("app-service", mistake), FIND, 10), &[expected]);
-    }
+    has(&package.run(("app-service", "retry"), FIND, 10), &["takes effect twice", " carries out `"]);
+    has(&package.run(("app-service", "denial"), FIND, 10), &["excludes that"]);
     has(&package.run(("app-service", "deadlock"), FIND, 11), &["has not returned from `Ack("]);
     let paused = self::package("app-paused", &CUT.replace("Cut(OneWay(from: Others, to: Leader))", "Pause(Leader)"));
     has(&paused.run(("app-service", "local"), FIND, 10), &["no state in that time"]);

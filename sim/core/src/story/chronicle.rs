@@ -302,7 +302,7 @@ impl<P: Described> Observer<P> for Chronicler {
             && let Some((Entry { node, kind, .. }, _)) = self.events.pop_front()
         {
             self.skipped += 1;
-            let lasts = matches!(kind, Kind::Observed(gist) if !matches!(gist, Gist::Rare | Gist::Routine | Gist::Committed(_)));
+            let lasts = matches!(kind, Kind::Observed(gist) if !matches!(gist, Gist::Rare | Gist::Routine | Gist::Committed(_) | Gist::Applied(_)));
             self.before.extend((lasts || kind == Kind::Stopped).then_some((node, kind)));
         }
     }

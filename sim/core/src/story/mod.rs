@@ -8,7 +8,7 @@ pub mod chronicle;
 mod losses;
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use squall_checkers::violation::Property;
 use squall_raft::observation::RoleKind;
@@ -43,12 +43,13 @@ impl Chronicle {
         // A stall comes from what has not happened, and a check without evidence may have compared any nodes.
         let all_count = self.probe.evidence.is_empty() || failure.is_some_and(|it| it.property == Property::Liveness);
         let (mut weights, mut passed_on) = (vec![0; end + 1], vec![0; end + 1]);
-        let mut has_effect = vec![false; end + 1];
+        let (effects, mut has_changed_node) = (self.first_effects(), vec![false; end + 1]);
         // By node: its last entry that has an influence on a named event.
         let (mut reach, mut repeats) = (BTreeMap::new(), BTreeMap::new());
         for (at, entry) in self.entries[..=end].iter().enumerate().rev() {
             let is_named = at == end || entry.number.is_some_and(|number| self.probe.evidence.contains(&number));
-            let is_outside = matches!(entry.kind, Kind::Fault | Kind::Operation | Kind::Stopped);
+            let is_effect = effects.contains(&at);
+            let is_outside = is_effect || matches!(entry.kind, Kind::Fault | Kind::Operation | Kind::Stopped);
             if !(is_named || all_count || is_outside || reach.get(&entry.node) >= Some(&at)) {
                 continue;
             }
@@ -56,8 +57,8 @@ impl Chronicle {
                 reach.entry(self.entries[at].node).and_modify(|last: &mut usize| *last = at.max(*last)).or_insert(at);
             }
             // A late message matters if it has changed its receiver.
-            let does_harm = entry.is_mishap && (entry.kind == Kind::Disk || has_effect[at]);
-            let mut own = if does_harm { MISHAP } else { weight(entry, &numbers) };
+            let does_harm = entry.is_mishap && (entry.kind == Kind::Disk || has_changed_node[at]);
+            let mut own = if does_harm { MISHAP } else { weight(entry, is_effect, &numbers) };
             if own > 0 {
                 // All mishaps of a node count as repetitions, because a slow link makes each message late.
                 let letters = entry.text.chars().filter(|letter| letter.is_ascii_alphabetic() && !does_harm);
@@ -71,7 +72,7 @@ impl Chronicle {
             let is_implied = !is_named && matches!(entry.kind, Kind::Sent { .. } | Kind::Disk);
             weights[at] = if is_implied { own } else { own.max(chained) } + u32::from(at == end);
             if let Some(cause) = entry.cause {
-                has_effect[cause] |= matches!(entry.kind, Kind::Observed(_) | Kind::Disk | Kind::Client | Kind::Stopped);
+                has_changed_node[cause] |= matches!(entry.kind, Kind::Observed(_) | Kind::Disk | Kind::Client | Kind::Stopped);
                 let step = if entry.kind == Kind::DiskDone { 30 } else { 10 };
                 passed_on[cause] = passed_on[cause].max(chained.saturating_sub(step)).max(own.saturating_sub(28));
             }
@@ -81,6 +82,13 @@ impl Chronicle {
         places.truncate(places.partition_point(|at| weights[*at] >= WORTH).clamp(LENGTH_MIN, LENGTH_MAX));
         places.sort_unstable();
         places
+    }
+
+    /// The places at which a user's commands take effect. Other members repeat them later.
+    fn first_effects(&self) -> BTreeSet<usize> {
+        let mut seen = BTreeSet::new();
+        let mut is_first = |entry: &Entry| matches!(entry.kind, Kind::Observed(Gist::Applied(index)) if seen.insert(index));
+        self.entries.iter().enumerate().filter_map(|(at, entry)| is_first(entry).then_some(at)).collect()
     }
 
     /// The story as text. A line names its nearest cause in the story, unless that is the line before.
@@ -99,12 +107,19 @@ impl Chronicle {
 }
 
 /// The weight of an entry by itself. `numbers` are those in the message of the failure.
-fn weight(entry: &Entry, numbers: &[u64]) -> u32 {
+fn weight(entry: &Entry, is_first_effect: bool, numbers: &[u64]) -> u32 {
     match entry.kind {
         Kind::Fault => 92,
         Kind::Observed(Gist::Role(RoleKind::Leader, _)) => 88,
         Kind::Stopped | Kind::Observed(Gist::Truncated(_) | Gist::Replaced(..)) => 80,
         Kind::Observed(Gist::Recovered(1.., _)) | Kind::Operation => 76,
+        Kind::Observed(Gist::Applied(index)) if is_first_effect => {
+            if numbers.contains(&index) {
+                110
+            } else {
+                76
+            }
+        }
         Kind::Started if entry.at_ns > 0 => 50,
         Kind::Received { is_copy: true } => 70,
         Kind::Sent { fate, .. } if fate.lost || fate.reordered => 64,

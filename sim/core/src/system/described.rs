@@ -94,6 +94,8 @@ pub enum Gist {
     Replaced(u64, u64),
     /// The commit index has risen.
     Committed(u64),
+    /// The node has carried out a user's command with this index.
+    Applied(u64),
     /// Anything else that is rare.
     Rare,
     /// Anything else that happens all the time.

@@ -152,10 +152,12 @@ fn system_of(trial: &Arc<Trial>, plan: &Plan) -> Box<dyn AnySystem> {
     if nodes::has_handles(plan) { Box::new(handles(trial, plan)) } else { Box::new(Bare::new(trial)) }
 }
 
-/// Returns whether replicas that differ could explain a failure.
+/// Returns whether replicas that differ could explain a failure. They can explain any wrong answer, also one of service code.
 const fn may_be_difference(cause: &Cause) -> bool {
-    matches!(cause.property, Property::StateMachineSafety | Property::Linearizability)
-        && !matches!(cause.symptom, Symptom::Own(_))
+    match cause.property {
+        Property::StateMachineSafety => !matches!(cause.symptom, Symptom::Own(_)),
+        property => matches!(property, Property::Linearizability),
+    }
 }
 
 fn add_difference(failure: Option<&mut Failure>, trial: &Trial) {

@@ -27,6 +27,7 @@ use crate::run::options::How;
 use crate::runner::panics;
 use crate::system::{Described, Gist, View};
 use crate::systems::squall::settings;
+use crate::systems::squall::words::OWN_WORDS;
 
 /// Everything that a program knows at its start.
 #[derive(Clone)]
@@ -216,6 +217,7 @@ impl Described for Program {
                 Gist::Routine
             }
             Report::Node(observation) => Node::<Kv>::gist(observation),
+            Report::Call(calls::Report::Effected(effected)) if OWN_WORDS.get().is_some() => Gist::Applied(effected.at.index.0),
             Report::Is { .. } | Report::Own(..) | Report::Members(..) | Report::Serves | Report::Exits(_) => Gist::Rare,
             Report::Voted { .. } | Report::Promised { .. } | Report::Part { .. } | Report::Symptom(_) | Report::Call(_) => {
                 Gist::Routine
