@@ -156,7 +156,7 @@ pub(super) struct Replay {
     #[arg(long, value_name = "T", value_parser = time)]
     pub until: Option<u64>,
     /// Print only events of this node, with all that it sends and receives. May be repeated. Implies --trace.
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = node)]
     pub node: Vec<u64>,
     /// Print only messages between two nodes, such as 1-3. May be repeated. Implies --trace.
     #[arg(long, value_name = "A-B", value_parser = link)]
@@ -344,7 +344,12 @@ pub(super) fn time(text: &str) -> Result<u64, String> {
 }
 
 /// Two nodes, such as `1-3`.
+/// A node by its number, or as a trace spells it.
+fn node(text: &str) -> Result<u64, String> {
+    text.strip_prefix('n').unwrap_or(text).parse().map_err(|_| format!("found {text:?}, expected a node, such as 2 or n2"))
+}
+
 fn link(text: &str) -> Result<[u64; 2], String> {
-    let ends = text.split_once('-').and_then(|(one, other)| Some([one.parse().ok()?, other.parse().ok()?]));
+    let ends = text.split_once('-').and_then(|(one, other)| Some([node(one).ok()?, node(other).ok()?]));
     ends.ok_or_else(|| format!("found {text:?}, expected two nodes, such as 1-3"))
 }

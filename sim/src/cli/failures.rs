@@ -177,6 +177,9 @@ impl Failures {
         told.sort_by_key(|(place, _)| causes.iter().all(|((first, _), _)| first != *place));
         let records = Vec::from_iter(told.iter().filter_map(|(_, told)| told.seed_file.as_ref()).map(PathBuf::from));
         let mut runs = BTreeMap::new();
+        if aftermath.is_some() && !records.is_empty() {
+            eprintln!("the new records run again for their stories, beyond any time limit; Ctrl-C skips that");
+        }
         let is_done =
             aftermath.is_some_and(|it| it.work(&records, jobs, |path, judged| drop(runs.insert(path.to_owned(), judged))));
         print_in_ci(&records);

@@ -35,7 +35,7 @@ pub(super) fn load(arguments: &[String]) -> Result<Scenarios, Refused> {
     let mut sources = Vec::new();
     let mut errors = Vec::new();
     for argument in arguments {
-        match self::sources(argument) {
+        match self::sources(argument).or_else(|error| of_program(argument).ok_or(error)) {
             Ok(found) => sources.extend(found),
             Err(error) => errors.push(error.to_string()),
         }
@@ -46,6 +46,11 @@ pub(super) fn load(arguments: &[String]) -> Result<Scenarios, Refused> {
     let mut scenarios = Scenarios::default();
     errors.extend(sources.into_iter().filter_map(|source| scenarios.add(source).err()).map(|error| error.to_string()));
     if errors.is_empty() { Ok(scenarios) } else { Err(Refused(errors.join("\n"))) }
+}
+
+/// The program's scenario with this name, such as a file in a user's folder `scenarios`.
+fn of_program(name: &str) -> Option<Vec<Source>> {
+    (program().scenarios)().ok()?.into_iter().find(|source| source.name == name).map(|source| vec![source])
 }
 
 /// As [`scenario::load()`], with the scenarios for programs.

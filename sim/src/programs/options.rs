@@ -62,8 +62,8 @@ impl Options {
             let (name, attached) = text.split_once('=').map_or((text, None), |(name, value)| (name, Some(value)));
             let is_ours = command.get_arguments().any(|it| it.get_long() == name.strip_prefix("--"));
             match attached.or_else(|| rest.peek()?.to_str()) {
-                // `replay --node 2` chooses events.
-                Some(value) if is_ours && (name != "--node" || value.parse::<u64>().is_err()) => {
+                // `replay --node 2` and `--node n2` choose events.
+                Some(value) if is_ours && (name != "--node" || value.trim_start_matches('n').parse::<u64>().is_err()) => {
                     ours.extend([name.to_owned(), value.to_owned()]);
                     rest.next_if(|_| attached.is_none());
                 }

@@ -40,7 +40,7 @@ fn a_trace_shows_only_the_chosen_nodes_links_and_kinds() {
     };
     let all = lines(&[]);
     let kept = |keeps: &dyn Fn(&str) -> bool| all.iter().filter(|line| keeps(line)).cloned().collect::<Vec<_>>();
-    assert_eq!(lines(&["--node", "2"]), kept(&|line| line.contains("n2 ") || line.ends_with("n2")));
+    assert_eq!(lines(&["--node", "n2"]), kept(&|line| line.contains("n2 ") || line.ends_with("n2")));
     assert_eq!(
         lines(&["--link", "2-1"]),
         kept(&|line| line.contains("n1 -> n2")

@@ -237,7 +237,8 @@ fn a_known_stale_read_hides_no_other_one() {
     let text = std::fs::read_to_string(&path).expect("a record");
     std::fs::write(&path, text.replace("status: New", "status: Open(\"theirs\")")).expect("a file");
     let hunt = format!("{hunt} --known seeds --out new");
-    package.run(forgets, &hunt, 0);
+    has(&package.run(forgets, &hunt, 0), &["known from seeds/", "1 of 1 runs ended at a known cause"]);
+    package.run(forgets, &hunt.replace("--known seeds", &format!("brief --known {}", package.record())), 0);
     // The second mistake needs more keys, and no crash.
     std::fs::write(package.0.join("scenarios/brief.ron"), r#"Scenario(nodes: 3, safety: "1s", clients: [Kv(keys: 5)])"#)
         .expect("a file");

@@ -212,7 +212,7 @@ impl Explorer {
         }
         let lost = refused.into_iter().chain(parts.unsaved.take());
         let is_incomplete = lost.inspect(|why| eprintln!("{why}")).count() > 0;
-        summary.excuse(&self.known);
+        summary.excuse(&self.known).into_iter().for_each(|line| eprintln!("{line}"));
         match self.failures.worst().map_or(summary.verdict(), |worst| worst.min(summary.verdict())) {
             _ if stopped == Some(Stopped::Interrupted) => INTERRUPTED,
             _ if !summary.panics.is_empty() => PANIC,
@@ -295,11 +295,12 @@ impl Listener for Explorer {
     }
 }
 
-/// The files of the open records in a folder, by the causes with which they fail in this build.
-fn open_causes(folder: &Path) -> Result<BTreeMap<String, String>, Refused> {
-    let files = std::fs::read_dir(folder).and_then(|_| replay::files(folder));
+/// The files of the open records at a path, by the causes with which they fail in this build.
+fn open_causes(path: &Path) -> Result<BTreeMap<String, String>, Refused> {
+    let files =
+        if path.is_file() { Ok(vec![path.to_owned()]) } else { std::fs::read_dir(path).and_then(|_| replay::files(path)) };
     let mut causes = BTreeMap::new();
-    for file in files.map_err(|error| Refused(format!("{}: {error}", shown::path(folder))))? {
+    for file in files.map_err(|error| Refused(format!("{}: {error}", shown::path(path))))? {
         let record = program().record(&file)?;
         if let Status::Open(_) = record.status {
             causes.extend(failures::cause_of(&record)?.map(|cause| (cause.to_string(), file.display().to_string())));
