@@ -183,17 +183,17 @@ impl SegmentId {
     /// ```
     #[must_use]
     pub fn file_name(&self) -> FileName {
-        self.named("log")
+        self.named(".log")
     }
 
     /// The file's name until the segment is complete.
     #[must_use]
     pub fn unfinished_name(&self) -> FileName {
-        self.named("new")
+        self.named(".new")
     }
 
     fn named(&self, ending: &str) -> FileName {
-        FileName(format!("wal-{:016x}-{:016x}.{ending}", self.base.0, self.unique).into())
+        super::numbered::name("wal-", [self.base.0, self.unique], ending)
     }
 
     /// Reads a name; `None` if it is not exactly one that [`Self::file_name`] gives.
@@ -209,10 +209,7 @@ impl SegmentId {
     }
 
     fn parse_numbers(name: &FileName, ending: &str) -> Option<Self> {
-        let (base, unique) = name.0.strip_prefix("wal-")?.strip_suffix(ending)?.split_once('-')?;
-        let is_exact = |hex: &str| hex.len() == 16 && hex.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
-        let number = |hex: &str| u64::from_str_radix(hex, 16).ok().filter(|_| is_exact(hex));
-        Some(Self { base: LogIndex(number(base)?), unique: number(unique)? })
+        super::numbered::parse("wal-", name, ending).map(|[base, unique]| Self { base: LogIndex(base), unique })
     }
 }
 

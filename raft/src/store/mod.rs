@@ -42,6 +42,8 @@ pub mod zeros;
 
 mod body;
 
+mod numbered;
+
 pub mod reader;
 
 pub mod segments;

@@ -93,59 +93,57 @@ pub enum SnapshotFault {
 /// ```
 #[must_use]
 pub fn file_name(last: LogId) -> FileName {
-    named(last, "data")
+    named(last, ".data")
 }
 
 /// Returns the name of a snapshot that a node is writing.
 #[must_use]
 pub fn draft_name(last: LogId) -> FileName {
-    named(last, "draft")
+    named(last, ".draft")
 }
 
 /// Returns the name of a snapshot that a leader is sending.
 #[must_use]
 pub fn part_name(last: LogId) -> FileName {
-    named(last, "part")
+    named(last, ".part")
 }
 
 /// Returns the name of a whole snapshot between the two renames of a boot.
 #[must_use]
 pub fn aside_name(last: LogId) -> FileName {
-    named(last, "aside")
+    named(last, ".aside")
 }
 
 fn named(last: LogId, ending: &str) -> FileName {
-    FileName(format!("snap-{:016x}-{:016x}.{ending}", last.index.0, last.term.0).into())
+    super::numbered::name("snap-", [last.index.0, last.term.0], ending)
 }
 
 /// Reads the name of a whole snapshot; `None` if it is not exactly one that [`file_name`] gives.
 #[must_use]
 pub fn parse_name(name: &FileName) -> Option<LogId> {
-    parse(name, ".data").filter(|last| file_name(*last) == *name)
+    parse(name, ".data")
 }
 
 /// As [`parse_name`], for [`draft_name`].
 #[must_use]
 pub fn parse_draft(name: &FileName) -> Option<LogId> {
-    parse(name, ".draft").filter(|last| draft_name(*last) == *name)
+    parse(name, ".draft")
 }
 
 /// As [`parse_name`], for [`aside_name`].
 #[must_use]
 pub fn parse_aside(name: &FileName) -> Option<LogId> {
-    parse(name, ".aside").filter(|last| aside_name(*last) == *name)
+    parse(name, ".aside")
 }
 
 /// As [`parse_name`], for [`part_name`].
 #[must_use]
 pub fn parse_part(name: &FileName) -> Option<LogId> {
-    parse(name, ".part").filter(|last| part_name(*last) == *name)
+    parse(name, ".part")
 }
 
 fn parse(name: &FileName, ending: &str) -> Option<LogId> {
-    let (index, term) = name.0.strip_prefix("snap-")?.strip_suffix(ending)?.split_once('-')?;
-    let number = |hex: &str| u64::from_str_radix(hex, 16).ok();
-    Some(LogId::new(number(term)?, number(index)?))
+    super::numbered::parse("snap-", name, ending).map(|[index, term]| LogId::new(term, index))
 }
 
 impl SnapshotHeader {
