@@ -213,7 +213,7 @@ observations! {
         /// The reason.
         reason: Refusal,
     } for Audience::Developers => {
-        says(f): write!(f, "refuses a message: {reason:?}"),
+        says(f): write!(f, "refuses a message: {reason}"),
         hashed(sink): tagged(sink, 11, reason as u64),
     }
 
@@ -600,6 +600,25 @@ pub enum Refusal {
     JustStarted,
     /// A forwarded command for a node that does not lead. It is dropped.
     NotLeader,
+}
+
+impl fmt::Display for Refusal {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::WrongCluster => "wrong cluster",
+            Self::WrongReceiver => "wrong receiver",
+            Self::UnknownSender => "unknown sender",
+            Self::StaleTerm => "stale term",
+            Self::StaleSession => "stale session",
+            Self::Unasked => "unasked",
+            Self::Malformed => "malformed",
+            Self::ContradictsCommitted => "contradicts committed",
+            Self::Absurd => "absurd",
+            Self::NotLeader => "not the leader",
+            Self::LeaderIsAlive => "leader is alive",
+            Self::JustStarted => "just started",
+        })
+    }
 }
 
 impl fmt::Display for RoleKind {

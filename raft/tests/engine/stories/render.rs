@@ -8,7 +8,7 @@ use squall_raft::core::handover::HandoverError;
 use squall_raft::entry::{Entry, HardState, Payload, Persist};
 use squall_raft::membership::{ChangeError, Configuration};
 use squall_raft::message::{Body, Message};
-use squall_raft::observation::{Observation, Refusal, RoleKind};
+use squall_raft::observation::{Observation, RoleKind};
 use squall_raft::types::{LogId, NodeId};
 
 use super::cluster::{Cluster, Node};
@@ -138,7 +138,7 @@ fn observation(what: &Observation) -> String {
         Observation::Applied { index, .. } => format!("applies {index}"),
         Observation::SessionDeduplicated { index, .. } => format!("drops a session's repetition at {index}"),
         Observation::ReadsServed { round, index } => format!("serves reads by round {round} at {index}"),
-        Observation::Refused { reason } => format!("refuses a message: {}", refusal(reason)),
+        Observation::Refused { reason } => format!("refuses a message: {reason}"),
         Observation::ForwardSettled { index } => format!("settles at {index} what it forwarded"),
         Observation::Batched { first, last } => format!("writes and sends {first} to {last} together"),
         Observation::Fetched { first, last } => format!("has read {first} to {last} back"),
@@ -163,23 +163,6 @@ pub const fn role(role: RoleKind) -> &'static str {
         RoleKind::PreCandidate => "pre-candidate",
         RoleKind::Candidate => "candidate",
         RoleKind::Leader => "leader",
-    }
-}
-
-const fn refusal(reason: Refusal) -> &'static str {
-    match reason {
-        Refusal::WrongCluster => "wrong cluster",
-        Refusal::WrongReceiver => "wrong receiver",
-        Refusal::UnknownSender => "unknown sender",
-        Refusal::StaleTerm => "stale term",
-        Refusal::StaleSession => "stale session",
-        Refusal::Unasked => "unasked",
-        Refusal::Malformed => "malformed",
-        Refusal::ContradictsCommitted => "contradicts committed",
-        Refusal::Absurd => "absurd",
-        Refusal::NotLeader => "not the leader",
-        Refusal::LeaderIsAlive => "leader is alive",
-        Refusal::JustStarted => "just started",
     }
 }
 
