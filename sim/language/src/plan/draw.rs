@@ -164,14 +164,12 @@ fn clocks(sampler: Sampler, nodes: u64, clocks: &[scenario::Clock]) -> Vec<Clock
 fn faults(sampler: Sampler, scenario: &Scenario, engine: &Engine, nodes: u64, stems: Vec<String>) -> Vec<Fault> {
     let mut faults = Vec::new();
     for (fault, stem) in scenario.faults.iter().zip(stems) {
-        let mut forms = match &fault.what {
-            What::Anything(who) => What::general_for(who, nodes),
-            what => vec![what.clone()],
-        };
+        let general = if let What::Anything(who) = &fault.what { Some(What::general_for(who, nodes)) } else { None };
+        let mut forms = Vec::from_iter(general.as_deref().unwrap_or(std::slice::from_ref(&fault.what)));
         let may_be_off = sampler.swarm && (fault.chance_ppm.is_some() || matches!(fault.what, What::Anything(_)));
         forms.retain(|what| !may_be_off || sampler.named(what.kind()).below(2) == 1);
         if matches!(fault.what, What::Anything(_)) && engine.lease_reads {
-            forms.retain(keeps_leases);
+            forms.retain(|what| keeps_leases(what));
         }
         if !forms.is_empty() {
             let (safety, stream) = (scenario.safety, sampler.named(&stem));
@@ -207,7 +205,7 @@ struct Occurrences<'a> {
     sampler: Sampler,
     fault: &'a scenario::Fault,
     /// The effects from which each occurrence draws one.
-    forms: Vec<What>,
+    forms: Vec<&'a What>,
     safety: Nanos,
     /// The number of nodes of the cluster.
     nodes: u64,
@@ -288,7 +286,7 @@ impl Occurrences<'_> {
 
     /// The effect with all values drawn, except those that the run draws while the fault lasts.
     fn concrete(&mut self) -> What {
-        let mut what = if let [only] = &self.forms[..] { only.clone() } else { one_of(&self.forms, &mut self.stream) };
+        let mut what = if let [only] = self.forms[..] { only } else { one_of(&self.forms, &mut self.stream) }.clone();
         what.visit(self);
         what
     }

@@ -31,6 +31,8 @@ const NO_RANGE: &str = "a single value: only where a range may stand, there may 
 pub struct Choices {
     text: String,
     sets: Vec<Set>,
+    /// The scenario as it was read, with ranges in the place of its sets.
+    read: Option<Box<Scenario>>,
 }
 
 /// One set, with its byte offsets.
@@ -57,7 +59,7 @@ pub(super) fn read(file: &str, text: &str) -> Result<(Scenario, String), Scenari
     }
     let mut scenario: Scenario = parsed.map_err(|error| choices.blame(file, error))?;
     if !choices.sets.is_empty() {
-        scenario.disk.choices = choices;
+        scenario.disk.choices = Choices { read: Some(Box::new(scenario.clone())), ..choices };
     }
     Ok((scenario, text))
 }
@@ -95,7 +97,7 @@ impl Choices {
             let close = tokens[end..].iter().find(|token| token.kind == Kind::Punct(')')).map_or(text.len(), |token| token.end);
             sets.push(Set { name: format!("{name} {equal}"), start: tokens[at].start, end: close, options });
         }
-        Ok(Self { text: text.to_owned(), sets })
+        Ok(Self { text: text.to_owned(), sets, read: None })
     }
 
     /// The text with each set replaced by one of its values.
@@ -165,15 +167,16 @@ impl Choices {
 
     /// Replaces each set of a scenario by one value. `pick` receives the key of the draw and the number of values.
     pub(crate) fn settle(&self, scenario: &Scenario, mut pick: impl FnMut(&str, u64) -> u64) -> Scenario {
-        // Code may have changed the scenario since the file was read. Its changes are kept.
-        let parsed =
-            |text: &str| lists::parse::<Scenario>("", text).ok().and_then(|scenario| serde_json::to_value(scenario).ok());
         let mut settled = || {
-            let picked = self.settled(|set| usize::try_from(pick(&set.name, set.options.len() as u64)).unwrap_or_default());
-            let picked = parsed(&picked)?;
-            let read = parsed(&self.with_ranges("").ok()?)?;
-            let now = serde_json::to_value(scenario).ok()?;
-            serde_json::from_value(changed(now, &read, &picked)).ok().map(|Erased(scenario)| scenario)
+            let text = self.settled(|set| usize::try_from(pick(&set.name, set.options.len() as u64)).unwrap_or_default());
+            let (picked, read, mut now) = (lists::parse("", &text).ok()?, self.read.as_deref()?, scenario.clone());
+            now.disk.choices = Self::default();
+            if now == *read {
+                return Some(picked);
+            }
+            // Code has changed the scenario since the file was read. Its changes are kept.
+            let [now, read, picked] = [&now, read, &picked].map(|scenario| serde_json::to_value(scenario).ok());
+            serde_json::from_value(changed(now?, &read?, &picked?)).ok().map(|Erased(scenario)| scenario)
         };
         settled().expect("every value of every set was tried when the file was read")
     }

@@ -2,7 +2,7 @@
 //!
 //! Not here: the draw among them ([`crate::plan::draw`]).
 
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use super::{Target, What};
 use crate::scenario::check::Cluster;
@@ -24,8 +24,19 @@ impl What {
         &FORMS
     }
 
-    /// The general forms with this target, as far as they fit a cluster of this size.
-    pub(crate) fn general_for(who: &Target, nodes: u64) -> Vec<Self> {
+    /// The general forms with this target, as far as they fit a cluster of this size. Each plan asks, so the answers are kept.
+    pub(crate) fn general_for(who: &Target, nodes: u64) -> Arc<[Self]> {
+        type Known = (Target, u64, Arc<[What]>);
+        static KNOWN: Mutex<Vec<Known>> = Mutex::new(Vec::new());
+        let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
+        let at = known.iter().position(|known| (&known.0, known.1) == (who, nodes)).unwrap_or(known.len());
+        if at == known.len() {
+            known.push((who.clone(), nodes, Self::fitting(who, nodes)));
+        }
+        Arc::clone(&known[at].2)
+    }
+
+    fn fitting(who: &Target, nodes: u64) -> Arc<[Self]> {
         let aimed = |form: &Self| {
             let mut what = form.clone();
             what.replace_targets(|target| {
