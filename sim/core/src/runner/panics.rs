@@ -37,6 +37,7 @@ pub fn keep_quiet() {
         let at = place.as_ref().map(|place| format!(" at {place}")).unwrap_or_default();
         let text = format!("{}{at}", text.unwrap_or("a panic without a message"));
         let text = String::from_iter(text.split_inclusive(' ').map(portable));
+        let place = named_place(&text).map(str::to_owned).or(place);
         let (mut last, me) = (LAST.lock().unwrap_or_else(PoisonError::into_inner), this_thread());
         if let Some((_, Panic { message: first, .. })) = last.iter().find(|(thread, _)| *thread == me) {
             let _ = writeln!(io::stderr(), "panicked: {first}; and while that was cleared up: {text}");
@@ -55,6 +56,13 @@ pub(crate) fn without_catching(work: impl FnOnce()) {
     if COUNT.load(Ordering::Relaxed) != before && is_mine() {
         Panic::take().raise();
     }
+}
+
+/// The first place in a source that a message names. A library of assertions raises all its panics at one place of its own, and
+/// names the place of the broken assertion.
+fn named_place(message: &str) -> Option<&str> {
+    let is_place = |word: &&str| word.rsplit_once(".rs:").is_some_and(|(_, line)| line.parse::<u32>().is_ok());
+    message.split_whitespace().find(is_place)
 }
 
 /// The path of a source in a downloaded crate begins with that crate, so that a failure reads the same on every machine.
@@ -88,5 +96,16 @@ impl Panic {
         LAST.lock().unwrap_or_else(PoisonError::into_inner).push((this_thread(), self));
         COUNT.fetch_add(1, Ordering::Relaxed);
         panic::resume_unwind(payload)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_panic_has_the_first_place_that_its_message_names() {
+        assert_eq!(named_place("invalid state at raft/state.rs:184 \n at checks/valid.rs:96"), Some("raft/state.rs:184"));
+        assert_eq!(named_place("cannot read main.rs: gone"), None);
     }
 }

@@ -31,10 +31,10 @@ pub enum Symptom {
     Unmet(Demand),
     /// A client has got a wrong answer, and nothing else is known of it.
     WrongAnswer,
-    /// A read or a write has got a wrong answer.
+    /// An operation has got a wrong answer.
     WrongAnswerTo {
-        /// True if the operation changes nothing.
-        is_read: bool,
+        /// Its kind or its name, such as "a read".
+        operation: String,
         /// The role of the node that has answered, if the system names leaders.
         by: Option<Answerer>,
     },
@@ -101,9 +101,8 @@ impl fmt::Display for Cause {
         match &self.symptom {
             Symptom::Unmet(demand) => f.write_str(demand.failure_name()),
             Symptom::WrongAnswer => f.write_str("no order of the operations"),
-            Symptom::WrongAnswerTo { is_read, by } => {
-                let (who, what) = (by.map_or("a node", Answerer::name), if *is_read { "read" } else { "write" });
-                write!(f, "{who} gives a wrong answer to a {what}")
+            Symptom::WrongAnswerTo { operation, by } => {
+                write!(f, "{} gives a wrong answer to {operation}", by.map_or("a node", Answerer::name))
             }
             Symptom::Own(name) => write!(f, "{name:?}"),
             Symptom::PanicAt(place) => write!(f, "at {place}"),

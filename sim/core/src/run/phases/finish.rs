@@ -123,16 +123,23 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     /// Gives a violation of the clients' history its cause.
     #[cold]
     pub(in crate::run) fn in_history(&self, violation: Box<Violation>) -> Box<Caught> {
-        Caught::by(HISTORY, violation).showing(self.wrong_answer())
+        let is_wrong = violation.property == Property::Linearizability;
+        Caught::by(HISTORY, violation).showing(self.wrong_answer().filter(|_| is_wrong))
     }
 
-    /// Describes the wrong answer. `None` if there is none, or if the system judges its history by itself.
+    /// Describes the wrong answer, if there is one. Without a model that tells reads from writes, the operation is named.
     fn wrong_answer(&self) -> Option<Symptom> {
-        let (model, at_ns) = self.system.spec().zip(self.wrong_at_ns)?;
+        let at_ns = self.wrong_at_ns?;
         let mut ended = self.clients.history().iter().filter(|operation| operation.returned_at == at_ns);
-        let wrong = ended.find(|operation| matches!(operation.outcome, history::Outcome::Ok(_)))?;
-        let is_read = model.is_read_only(Call { input: &wrong.input, output: None });
-        Some(Symptom::WrongAnswerTo { is_read, by: self.sight().answerers.at(at_ns) })
+        let input = ended.find(|operation| matches!(operation.outcome, history::Outcome::Ok(_))).map(|wrong| &wrong.input);
+        let operation = if let Some((model, input)) = self.system.spec().zip(input) {
+            if model.is_read_only(Call { input, output: None }) { "a read" } else { "a write" }.to_owned()
+        } else {
+            let own = || Some(S::own_operations(&self.judge).into_iter().find(|called| called.ends_ns == at_ns)?.question);
+            let words = input.map(|input| self.system.operation_words(input, None)).or_else(own)?;
+            format!("`{}`", words.split(|sign: char| !sign.is_alphabetic() && sign != '_').find(|word| !word.is_empty())?)
+        };
+        Some(Symptom::WrongAnswerTo { operation, by: self.sight().answerers.at(at_ns) })
     }
 
     fn close(&mut self) {
