@@ -19,6 +19,7 @@ use squall_raft::node::{Node, remembered};
 use squall_raft::store::names::IDENTITY_NAMES;
 use squall_raft::types::{LogId, NodeId, Peer};
 
+use super::members::is_witness;
 use super::tail::{self, Tail};
 use crate::disk::{Content, Disk, DiskFault, SlipKind};
 use crate::plan::Plan;
@@ -315,7 +316,9 @@ impl<S: Subject> EngineHooks<S> {
     }
 
     fn edit_members(&mut self, cx: &mut Context<'_, S>, node: NodeId, voters: &[u64], is_free: bool) -> Option<bool> {
-        let first = Configuration::of_voters(voters.iter().copied().map(NodeId)).ok()?;
+        // The list is wrong about who votes, but each node stays of its kind.
+        let (witnesses, replicas): (Vec<_>, Vec<_>) = voters.iter().copied().map(NodeId).partition(|id| is_witness(cx.plan, *id));
+        let first = witnesses.into_iter().try_fold(Configuration::of_voters(replicas).ok()?, Configuration::with_witness).ok()?;
         let is_allowed = if self.slips.impostors.contains(&node.0) {
             !holds_quorum(&first, &[node])
         } else {
