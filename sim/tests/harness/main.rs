@@ -31,8 +31,11 @@ impl Package {
     }
 
     fn scenario(&self, fields: &str) {
-        let text = format!("Scenario(\n{fields}\n nodes: 3, safety: \"400ms\", clients: [Kv()])");
-        std::fs::write(self.0.join("scenarios/brief.ron"), text).expect("a file");
+        self.write(&format!("Scenario(\n{fields}\n nodes: 3, safety: \"400ms\", clients: [Kv()])"));
+    }
+
+    fn write(&self, scenario: &str) {
+        std::fs::write(self.0.join("scenarios/brief.ron"), scenario).expect("a file");
     }
 
     /// Starts the target, checks its exit code, and returns all its output.
@@ -267,6 +270,24 @@ fn a_raft_with_drawn_ids_passes_and_gets_orders() {
     package.run(("raft", ""), "squall hunt stray-messages quiet-healing members/any disks/lost-promises --runs 60 --seed 1", 0);
 }
 
+fn a_removed_node_of_a_raft_returns_empty() {
+    let package = Package::new("raft-rejoins", "");
+    let faults = r#"faults: [(when: At("600ms"), lasts: "10ms", what: Renew(Any))], sometimes: ["member_renewed"]"#;
+    package.write(&format!(r#"Scenario(nodes: 3, safety: "2s", clients: [Kv(count: 1)], {faults})"#));
+    package.run(("raft", ""), "squall run --strict --seeds 20", 0);
+    let trace = package.run(("raft", ""), "squall replay brief --seed 1 --trace", 0);
+    let (_, after) = trace.split_once("is replaced by an empty one").expect("a new disk");
+    has(after, &["recovered term 0, log up to 0.0", "has the voters [1, 2, 3]"]);
+}
+
+fn a_healthy_quorum_of_a_raft_must_serve_beside_a_lasting_fault() {
+    let package = Package::new("raft-outage", "");
+    let faults = r#"faults: [(when: At("1s"), what: Cut(Isolate(Leader)))]"#;
+    package.write(&format!(r#"Scenario(nodes: 3, safety: "7s", clients: [Kv(count: 1)], {faults})"#));
+    package.run(("raft", ""), "squall run", 0);
+    has(&package.run(("raft", "trusting"), "squall run --shrink 0", 11), &["check outages: there is no leader, though a quorum"]);
+}
+
 fn mistakes_in_a_raft_are_named() {
     let package = Package::new("raft-mistakes", r#"faults: [(when: At("1ms"), what: QuietHealing(NoWrites))],"#);
     for (mistake, code, expected) in [
@@ -337,6 +358,8 @@ fn main() -> ExitCode {
         any_protocol::a_protocol_is_judged_by_its_own_model_and_rules,
         any_protocol::the_guide_for_protocols_shows_code_that_runs,
         a_raft_with_drawn_ids_passes_and_gets_orders,
+        a_removed_node_of_a_raft_returns_empty,
+        a_healthy_quorum_of_a_raft_must_serve_beside_a_lasting_fault,
         mistakes_in_a_raft_are_named,
     ];
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()

@@ -41,6 +41,7 @@ impl Protocol for Node {
 
     const RAFT: bool = true;
     const DEDUPLICATES: bool = true;
+    const REJOINS: bool = true;
     const IDS: Ids = Ids::Any;
     const SETTINGS: &'static [&'static str] = &["heartbeat", "snapshot_entries", "trailing_entries"];
 
@@ -80,7 +81,10 @@ impl Protocol for Node {
     }
 
     fn timer(&mut self, io: &mut Io<'_, Self>) {
-        self.raw.tick();
+        // A follower that trusts its leader for ever leaves a healthy quorum without one.
+        if mistake() != "trusting" || self.raw.core().leader().is_none_or(|leader| leader.0 == io.me()) {
+            self.raw.tick();
+        }
         io.wake_after(Duration::from_nanos(io.settings().heartbeat.0 / 4));
         self.advance(io);
     }

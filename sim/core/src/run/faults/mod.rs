@@ -329,6 +329,11 @@ impl Faults {
         !self.holds.any(Of::contact(one, other))
     }
 
+    /// True if a cut in force that does not flap drops all messages from one node to another.
+    pub(crate) fn is_cut_for_good(&self, from: u64, to: u64) -> bool {
+        self.active.values().any(|active| matches!(&active.hit, Hit::Links(links) if links.contains(&(from, to))))
+    }
+
     fn begin(&mut self, now_ns: u64, i: u32, cluster: &Cluster, outputs: &mut Outputs) {
         let plan = Arc::clone(&self.plan);
         let Some(fault) = plan.get(i as usize).filter(|_| now_ns < self.phase_ends_ns) else {

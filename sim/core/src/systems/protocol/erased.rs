@@ -219,6 +219,7 @@ pub(crate) trait Running: Any + Debug {
 pub(crate) struct Claims {
     pub deduplicates: bool,
     pub is_raft: bool,
+    pub rejoins: bool,
     pub ids: Ids,
     pub settings: &'static [&'static str],
     pub cannot: &'static [Capability],
@@ -243,6 +244,7 @@ impl<P: Protocol> Code for Typed<P> {
         Claims {
             deduplicates: P::DEDUPLICATES,
             is_raft: P::RAFT,
+            rejoins: P::RAFT && P::REJOINS,
             ids: P::IDS,
             settings: P::SETTINGS,
             cannot: P::CANNOT,

@@ -60,6 +60,9 @@ pub trait Protocol: Debug + Sized + 'static {
     /// [orders](Self::order), and meet faults of single [kinds](Self::kind) of messages.
     const RAFT: bool = false;
 
+    /// Set it if a Raft lets a removed node join again with its old id and an empty journal. It then meets the fault `Renew`.
+    const REJOINS: bool = false;
+
     /// The ids that its nodes accept.
     const IDS: Ids = if Self::RAFT { Ids::Positive } else { Ids::Numbers };
 

@@ -18,10 +18,13 @@ use super::erased::{Claims, Code, Reply, Report, Running};
 use super::eventually::{self, Waiting};
 use super::node::{Config, Host};
 use super::raft::judge::RaftJudge;
+use super::raft::outages::{self, Outage};
+use super::raft::renewals::{self, Renewal};
 use super::raft::{demands, orders};
 use super::requests::AnyRequests;
 use super::rules::{Answers, Rules};
 use super::{Capability, model};
+use crate::disk::DiskFault;
 use crate::plan::Plan;
 use crate::run::Options;
 use crate::run::clients::all::Clients;
@@ -37,13 +40,12 @@ use crate::systems::guard::Guard;
 use crate::world::{Observer, WorldEvent};
 
 /// The faults that no protocol meets. They need our engine's files, or damage that a journal cannot survive.
-const NEVER: [Capability; 8] = [
+const NEVER: [Capability; 7] = [
     Capability::LyingFsync,
     Capability::BitRot,
     Capability::RotAt,
     Capability::Misdirection,
     Capability::Wipe,
-    Capability::Renewal,
     Capability::Slip,
     Capability::Deployment,
 ];
@@ -73,9 +75,10 @@ impl OwnProtocol {
     }
 
     pub(crate) fn cannot(&self) -> Vec<Capability> {
-        let Claims { is_raft, kinds, cannot, .. } = self.claims;
+        let Claims { is_raft, rejoins, kinds, cannot, .. } = self.claims;
         let of_kinds: &[_] = if is_raft || !kinds.is_empty() { &[] } else { &[Capability::MessageKinds] };
-        [&NEVER[..], of_kinds, if is_raft { &[] } else { &OF_RAFT }, cannot].concat()
+        [&NEVER[..], of_kinds, if is_raft { &[] } else { &OF_RAFT }, if rejoins { &[] } else { &[Capability::Renewal] }, cannot]
+            .concat()
     }
 }
 
@@ -85,6 +88,8 @@ pub struct Judge {
     pub(super) sight: Sight,
     pub(super) raft: RaftJudge,
     pub(super) waiting: Waiting,
+    pub(super) outage: Outage,
+    pub(super) renewal: Option<Renewal>,
     guard: Arc<Guard>,
 }
 
@@ -163,6 +168,8 @@ impl System for OwnProtocol {
             sight: Sight::new(plan, watch),
             raft: RaftJudge::new(plan.nodes),
             waiting: Waiting::default(),
+            outage: Outage::default(),
+            renewal: None,
             guard: Arc::clone(&protocol.guard),
         };
         Ok(Setup {
@@ -218,7 +225,13 @@ impl Hooks<Self> for OwnProtocol {
                     found = self.guard.call("in `invariant`", || self.code.invariant(nodes)).err()
                 });
                 cx.judge.sight.found_by("invariant", found.map(|found| Violation::new(Property::StateMachineSafety, found)));
+                if self.claims.is_raft {
+                    outages::judge(cx);
+                }
             }
+            Notice::FaultBegins(what, nodes) => cx.judge.outage.fault_began(what, nodes),
+            Notice::FaultActs(&Action::Inflict { node, fault, what: DiskFault::Wipe, .. }) => renewals::begin(cx, node, fault),
+            Notice::Alarm(..) => renewals::go_on(self, cx),
             Notice::FaultActs(Action::Order { fault, to, order }) => orders::give(self, cx, (*fault, *to, order)),
             Notice::Answered(_, &Reply::Order { fault, has_begun }) => {
                 cx.tried(fault, has_begun);
@@ -232,6 +245,8 @@ impl Hooks<Self> for OwnProtocol {
         match proposal {
             Proposal::StopClients => unserved(cx).is_none() || cx.clients.iter().all(crate::run::clients::Client::is_finished),
             Proposal::End { .. } => self.rules.eventually.is_empty() || eventually::hold(self, cx),
+            // The operator replaces the disk when its node is no member any more.
+            Proposal::DiskFault(_, DiskFault::Wipe) => false,
             _ => true,
         }
     }

@@ -3,6 +3,7 @@
 //! Not here: the promises of our engine ([`super::squall`]).
 
 mod logs;
+pub(crate) mod outages;
 mod own_terms;
 
 use squall_checkers::raft::{Observation, RaftChecker, Role};

@@ -23,6 +23,8 @@ pub(crate) struct RaftJudge {
     entries: BTreeMap<Entry, Written>,
     /// The votes for each term and candidate.
     votes: BTreeMap<(u64, u64), Nodes>,
+    /// The nodes that were a quorum on their own at any time.
+    pub were_alone: Nodes,
     /// The highest commit index so far.
     pub commit: u64,
     /// The time at which any node last applied an entry.
@@ -42,13 +44,15 @@ pub(crate) struct Known {
     pub applied: u64,
     pub digest: u64,
     pub members: Members,
+    /// The end of its log when it took these members.
+    members_since: u64,
 }
 
 #[derive(Clone, Copy)]
 struct Written {
     hash: u64,
     before: Entry,
-    /// The nodes whose disks have ever had it.
+    /// The nodes whose present disks have ever had it.
     stored: Nodes,
 }
 
@@ -64,7 +68,15 @@ impl RaftJudge {
     pub fn new(nodes: u64) -> Self {
         let members = Members { voters: (1..=nodes).fold(Nodes::default(), Nodes::with), ..Members::default() };
         let (any, nodes) = (AnyRaft::new(nodes, false), (0..nodes).map(|_| Known { members, ..Known::default() }).collect());
-        Self { any, nodes, entries: BTreeMap::new(), votes: BTreeMap::new(), commit: 0, applied_at_ns: 0 }
+        Self {
+            any,
+            nodes,
+            entries: BTreeMap::new(),
+            votes: BTreeMap::new(),
+            were_alone: Nodes::default(),
+            commit: 0,
+            applied_at_ns: 0,
+        }
     }
 
     pub fn node(&self, node: u64) -> &Known {
@@ -73,8 +85,22 @@ impl RaftJudge {
 
     /// Notes the end of a process. It will come back with the members that it knew last.
     pub fn stopped(&mut self, at: At, sight: &mut Sight) {
-        self.nodes[position(at.node)] = Known { members: self.node(at.node).members, ..Known::default() };
+        let Known { members, members_since, .. } = *self.node(at.node);
+        self.nodes[position(at.node)] = Known { members, members_since, ..Known::default() };
         self.any.see(at, &Seen::Stopped { node: at.node }, sight);
+    }
+
+    /// Returns whether a leader's members are committed, and every node but one has them on its disk.
+    pub fn have_all_but(&self, left_out: u64, leader: u64) -> bool {
+        let own = self.node(leader);
+        let stored = self.entries.get(&own.entry(own.members_since)).map(|written| written.stored).unwrap_or_default();
+        let has_them = |node| stored.has(node) && self.node(node).members == own.members;
+        own.commit >= own.members_since && (1..=self.nodes.len() as u64).filter(|node| *node != left_out).all(has_them)
+    }
+
+    /// Notes that a node has an empty disk.
+    pub fn lost_disk(&mut self, node: u64) {
+        self.entries.values_mut().for_each(|written| written.stored = written.stored.without(node));
     }
 
     pub fn reported(&mut self, at: At, fact: Fact, sight: &mut Sight) {
@@ -144,7 +170,9 @@ impl RaftJudge {
             }
             Fact::Members(members) if members == own.members => {}
             Fact::Members(members) => {
-                own.members = members;
+                (own.members, own.members_since) = (members, own.log.len() as u64);
+                let alone = members.voters.iter().filter(|voter| members.is_quorum(Nodes::default().with(*voter)));
+                self.were_alone = alone.fold(self.were_alone, Nodes::with);
                 reached(if members.is_joint() { Mark::TwoSetsOfVoters } else { Mark::MembersChanged }, Event::MembersChanged);
             }
         }

@@ -5,4 +5,6 @@
 pub(super) mod demands;
 pub(super) mod judge;
 pub(super) mod orders;
+pub(super) mod outages;
+pub(super) mod renewals;
 pub(super) mod reports;

@@ -20,7 +20,8 @@ pub enum Order {
     Snapshot,
     /// Hand the leadership over to the node with this id.
     HandOver(u64),
-    /// Change the members to these ids. A node that leaves keeps running with its journal, and may join again.
+    /// Change the members to these ids. A node that leaves keeps running, and may join again. It keeps its journal, unless the
+    /// protocol [rejoins](crate::protocol::Protocol::REJOINS).
     #[non_exhaustive]
     Members {
         /// There is at least one voter.

@@ -115,6 +115,10 @@ impl Nodes {
         Self(self.0 | 1 << node)
     }
 
+    pub const fn without(self, node: u64) -> Self {
+        Self(self.0 & !(1 << node))
+    }
+
     pub const fn has(self, node: u64) -> bool {
         self.0 >> node & 1 == 1
     }

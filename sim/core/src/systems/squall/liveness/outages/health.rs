@@ -6,14 +6,11 @@
 use squall_raft::observation::RoleKind;
 use squall_raft::types::NodeId;
 
-use crate::plan::{Network, Plan};
 use crate::run::clique;
 use crate::run::context::Context;
 use crate::run::subject::Subject;
+use crate::systems::raft::outages::allows_elections;
 use crate::systems::squall::hooks::EngineHooks;
-
-/// The most messages per million that a healthy link loses, and the most that it holds back.
-const MISHAPS_PPM_MAX: u32 = 50_000;
 
 impl<S: Subject> EngineHooks<S> {
     /// The largest healthy quorum among some nodes, with the leader if possible. `None` if there is none, or if another node may
@@ -54,13 +51,4 @@ impl<S: Subject> EngineHooks<S> {
         let is_followed = self.agreed_leader(cx).is_some_and(|(_, leader)| leader == node.0);
         matches!(view.role, RoleKind::Leader | RoleKind::Candidate) && (is_heard || is_followed)
     }
-}
-
-/// Returns whether most elections succeed in this weather. A vote must take far less time than the timeouts differ.
-fn allows_elections(plan: &Plan, weather: &Network) -> bool {
-    let (timeout, disk) = (plan.engine.election_timeout, plan.disk);
-    let vote_ns = weather.latency.high.0.saturating_add(disk.fsync.high.0).saturating_add(disk.write.high.0).saturating_mul(2);
-    let is_fast = vote_ns <= timeout.low.0.min(timeout.high.0 - timeout.low.0) / 2;
-    let has_fast_disks = disk.slow_ppm == 0 || disk.slow_ppm <= MISHAPS_PPM_MAX && disk.slow.high <= timeout.high;
-    is_fast && has_fast_disks && weather.loss_ppm.max(weather.reorder_ppm) <= MISHAPS_PPM_MAX
 }

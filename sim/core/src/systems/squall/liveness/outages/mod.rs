@@ -28,11 +28,8 @@ use crate::run::context::Context;
 use crate::run::record::text::Seconds;
 use crate::run::subject::Subject;
 use crate::scenario::{Expect, Family, Nanos, What};
+use crate::systems::raft::outages::usual_bound_ns;
 use crate::systems::squall::hooks::EngineHooks;
-
-/// The least bound of a scenario that states none, in longest election timeouts T. A leader that cannot serve steps down within
-/// 2 T, stickiness ends within T, and the lowest priority waits 3 T longer. The rest is for elections that fail by chance.
-const ELECTION_TIMEOUTS: u64 = 15;
 
 /// The fewest looks within the bound.
 const LOOKS_MIN: u64 = 16;
@@ -73,7 +70,7 @@ impl Outages {
     pub fn new(plan: &Plan) -> Self {
         let stated = |end: &Expect| if let Expect::ServesWithin(bound) = end { Some(bound.0) } else { None };
         let (stated_ns, timeout_ns) = (plan.expect.ends().iter().filter_map(stated).max(), plan.engine.election_timeout.high.0);
-        let usual_ns = ELECTION_TIMEOUTS.max(plan.settle_election_timeouts / 3).saturating_mul(timeout_ns);
+        let usual_ns = usual_bound_ns(plan);
         let later_bound_ns = stated_ns.unwrap_or(usual_ns);
         Self {
             due_ns: 0,
