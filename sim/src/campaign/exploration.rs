@@ -13,13 +13,16 @@ use super::shard::Shard;
 use super::sweep::Job;
 use super::turns::{HANDLES_ONE_IN, has_handles, is_general};
 use crate::entropy::v1::mix;
-use crate::scenario::Mark;
+use crate::scenario::{GENERAL, Mark};
 
 /// The number of runs of a generation. Workers wait for each other at its end, so it should last some seconds.
 const RUNS: u64 = 512;
 
 /// The fewest runs of a generation for each scenario, on average. Only many scenarios make a generation longer.
 const RUNS_PER_SCENARIO: u64 = 4;
+
+/// So many runs of `general` cost as much as one run of another scenario.
+const GENERAL_RUNS: u64 = 3;
 
 /// The novelty that each scenario is credited with, so that the shares become even when nothing is new any more.
 const CREDIT: u64 = 100;
@@ -125,14 +128,15 @@ impl Exploration {
     /// Adds the findings of a job that has ended. Returns true if they are new. `None` if the job is not one of
     /// [`Self::jobs`], and nothing was added.
     pub fn add(&mut self, job: &Job, findings: &Findings) -> Option<bool> {
-        let jobs = self.jobs();
-        if !jobs.iter().any(|other| (other.scenario, other.seed) == (job.scenario, job.seed)) {
+        let shares = self.shares();
+        let share = *shares.get(job.scenario)?;
+        let turn = job.seed.wrapping_sub(self.job(job.scenario, 0).seed) / u64::from(self.shard.count());
+        let is_planned = turn < share && self.job(job.scenario, turn).seed == job.seed;
+        if !is_planned || !self.scenarios[job.scenario].ended.insert(job.seed) {
             return None;
         }
-        let scenario = self.scenarios.get_mut(job.scenario)?;
-        scenario.ended.insert(job.seed);
-        let is_new = scenario.findings.add(findings);
-        if jobs.len() == 1 {
+        let is_new = self.scenarios[job.scenario].findings.add(findings);
+        if self.scenarios.iter().zip(shares).all(|(scenario, share)| scenario.ended.len() as u64 >= share) {
             self.scenarios.iter_mut().for_each(Explored::end_generation);
             self.generations = self.generations.saturating_add(1);
         }
@@ -189,7 +193,7 @@ impl Exploration {
     }
 
     /// The number of runs of each scenario in the present generation: one for each, and the others by weight. Runs in search
-    /// of a mark come on top. A general scenario gets as many runs as all others of its system together. Further runs give
+    /// of a mark come on top. A general scenario gets as much time as all others of its system together. Further runs give
     /// handles their share.
     fn shares(&self) -> Vec<u64> {
         let mut shares = self.weighted_shares();
@@ -210,6 +214,8 @@ impl Exploration {
             round.zip(handle_runs..bare_runs / (HANDLES_ONE_IN - 1)).for_each(|(at, _)| shares[at] += 1);
             shares[bare] += (handle_runs * (HANDLES_ONE_IN - 1)).saturating_sub(bare_runs);
         }
+        let cheap = shares.iter_mut().zip(&self.scenarios).filter(|(_, scenario)| scenario.name == GENERAL);
+        cheap.for_each(|(share, _)| *share *= GENERAL_RUNS);
         shares
     }
 
@@ -250,7 +256,6 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::scenario::GENERAL;
 
     /// Three scenarios. The last one has `swarm: true`.
     fn exploration(base_seed: u64, shard: &str) -> Exploration {
@@ -343,11 +348,11 @@ mod tests {
     }
 
     #[test]
-    fn the_general_scenario_has_half_of_each_part_of_a_generation() {
+    fn the_general_scenario_has_three_quarters_of_each_part_of_a_generation() {
         let named = |n: u64| Explored::new(if n == 9 { GENERAL.to_owned() } else { n.to_string() }, String::new(), n < 10);
         let jobs = Exploration::new(7, Shard::default(), (0..150).map(named).collect()).jobs();
         for part in [&jobs[..], &jobs[..100]] {
-            assert!((2 * part.iter().filter(|job| job.scenario == 9).count()).abs_diff(part.len()) <= 8);
+            assert!(part.iter().filter(|job| job.scenario == 9).count().abs_diff(part.len() * 3 / 4) <= 4);
         }
     }
 
@@ -360,7 +365,9 @@ mod tests {
         assert!((2..12).all(|at| jobs.iter().filter(|job| job.scenario == at).count() > 8));
         for part in [&jobs[..], &jobs[..200]] {
             let handles = part.iter().filter(|job| (1..12).contains(&job.scenario)).count() as u64;
-            assert!(handles.abs_diff(part.len() as u64 / HANDLES_ONE_IN) <= 8, "{handles} of {}", part.len());
+            let general = part.iter().filter(|job| job.scenario == 0).count() as u64;
+            let costly = part.len() as u64 - general + general / GENERAL_RUNS;
+            assert!(handles.abs_diff(costly / HANDLES_ONE_IN) <= 8, "{handles} of {costly}");
         }
     }
 

@@ -141,11 +141,13 @@ impl Advice<'_> {
         let clients = &self.scenario.clients;
         let path = Path::new().field("clients");
         let mut warnings = Vec::new();
-        let count = sum(clients, |kv| kv.count.low);
+        // A swarm is meant to have quiet seeds too, so its busiest one counts.
+        let end = |range: super::Range<u64>| if self.scenario.swarm { range.high } else { range.low };
+        let count = sum(clients, |kv| end(kv.count));
         if count < 4 {
             warnings.push(invalid(path.clone(), &format!("{count} clients"), "at least 4, so that operations overlap"));
         }
-        let keys = clients.iter().map(|kv| kv.keys.low).max().unwrap_or_default();
+        let keys = clients.iter().map(|kv| end(kv.keys)).max().unwrap_or_default();
         if keys < 2 {
             warnings.push(invalid(path.clone(), &format!("{keys} key"), "at least 2 keys, shared by all clients"));
         }
@@ -154,7 +156,7 @@ impl Advice<'_> {
             let found = format!("{reads} reads in {all} operations");
             warnings.push(invalid(path.item(0).field("mix"), &found, "at least a third: stale reads show only in reads"));
         }
-        let operations = sum(clients, |kv| kv.count.low.saturating_mul(operations(kv, self.scenario)));
+        let operations = sum(clients, |kv| end(kv.count).saturating_mul(operations(kv, self.scenario)));
         if operations < OPERATIONS_MIN {
             let found = format!("about {operations} operations in {}", self.scenario.safety);
             warnings.push(invalid(path, &found, "at least 200: more clients, less thinking or a longer phase"));
@@ -205,11 +207,12 @@ fn sum(clients: &[Kv], of: impl Fn(&Kv) -> u64) -> u64 {
 fn operations(kv: &Kv, scenario: &Scenario) -> u64 {
     let middle = |range: super::Range<Nanos>| range.low.0.midpoint(range.high.0);
     let own = middle(scenario.network.latency).saturating_mul(4).saturating_add(middle(scenario.disk.fsync).saturating_mul(2));
+    let pause = |think: super::Range<Nanos>| if scenario.swarm { think.low.0 } else { middle(think) };
     let each = match kv.load {
-        Load::Closed { think } => middle(think).saturating_add(own),
+        Load::Closed { think } => pause(think).saturating_add(own),
         Load::Script(_) => own,
         Load::Rate { per_second } => (1_000_000_000 / per_second.low.max(1)).max(own),
-        Load::Window { size, think } => middle(think).saturating_add(own) / size.low.max(1),
+        Load::Window { size, think } => pause(think).saturating_add(own) / size.low.max(1),
     };
     scenario.safety.0 / each.max(1)
 }

@@ -637,7 +637,13 @@ life::faults_with_life! {
             is_instant: true,
             is_in_atlas: false,
             asks_for: [Capability::Members],
-            general: ["Change(voter: All)", "Change(voter: All, learner: Met)", "Change(without: Met)"],
+            general: [
+                "Change(voter: All)",
+                "Change(voter: All, learner: Met)",
+                "Change(without: Met)",
+                "Change(voter: Met, learner: All)",
+                "Change(voter: [Met, Any], without: All)",
+            ],
             fields(v): {
                 let all = [&*voter, &*learner, &*without].into_iter().filter(|who| **who == Some(Target::All)).count();
                 v.rule(all <= 1, "All in two places", "one place for each node");
