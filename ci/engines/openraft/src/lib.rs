@@ -26,6 +26,14 @@ openraft::declare_raft_types!(pub Types: D = Request, R = Answer, Node = EmptyNo
 
 type Raft = openraft::Raft<Types>;
 
+/// Set if the calls and options that trigger known findings are left out, so that runs get further.
+static AVOIDS_KNOWN: LazyLock<bool> = LazyLock::new(|| std::env::var_os("AVOID_KNOWN").is_some());
+
+/// Draws a switch that triggers a known finding.
+fn may_trigger(switch: &str, io: &Io<'_, Node>) -> bool {
+    !*AVOIDS_KNOWN && io.switch(switch)
+}
+
 /// One node.
 pub struct Node {
     /// It is empty while openraft starts.
@@ -57,6 +65,7 @@ impl Protocol for Node {
 
     const RAFT: bool = true;
     const DEDUPLICATES: bool = true;
+    const REJOINS: bool = true;
     const IDS: Ids = Ids::Any;
     const SETTINGS: &'static [&'static str] = &[
         "heartbeat",
@@ -129,15 +138,16 @@ impl Protocol for Node {
         let Some(raft) = self.raft.get().cloned() else { return false };
         let leads = raft.metrics().borrow().state == ServerState::Leader;
         match order {
-            Order::Campaign if !leads || io.switch("leaders campaign") => {
+            Order::Campaign if !leads || may_trigger("leaders campaign", io) => {
                 self.tasks.spawn(async move { _ = raft.trigger().elect().await })
             }
+            Order::Snapshot if *AVOIDS_KNOWN => self.tasks.spawn(async move { _ = raft.trigger().snapshot().await }),
             Order::Snapshot => self.tasks.spawn(async move {
                 let applied = raft.metrics().borrow().last_applied.map_or(0, |id| id.index);
                 let _ = raft.trigger().purge_log(applied).await.and(raft.trigger().snapshot().await);
             }),
             Order::HandOver(to) if leads => io.send(to, Letter(0, Body::TakeOver)),
-            Order::Members { voters, learners, .. } if leads => {
+            Order::Members { voters, learners, .. } if leads && (voters.contains(&io.me()) || !*AVOIDS_KNOWN) => {
                 self.tasks.spawn(async move { _ = change_members(&raft, &voters, &learners).await });
             }
             _ => return false,

@@ -15,7 +15,7 @@ use serde::Serialize;
 use tokio::sync::oneshot;
 
 use crate::runtime::Runtime;
-use crate::{Raft, Types, io};
+use crate::{Raft, Types, io, may_trigger};
 
 /// A request or an answer, behind the drawn number of its call.
 #[derive(Clone)]
@@ -123,7 +123,7 @@ impl Peer {
     /// Some transports give up before openraft's timeout, and make it back off.
     async fn call(&self, request: Body, option: RPCOption) -> Result<Body, Unreachable> {
         let call = self.1.call(self.0, request);
-        if !io(|io| io.switch("unreachable") && io.random().is_multiple_of(4)) {
+        if !io(|io| may_trigger("unreachable", io) && io.random().is_multiple_of(4)) {
             return Ok(call.await);
         }
         Runtime::timeout(option.soft_ttl(), call).await.map_err(|error| Unreachable::new(&AnyError::error(error)))

@@ -8,6 +8,7 @@ mod storage;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use protobuf::Message as _;
@@ -18,6 +19,14 @@ use squall_sim::protocol::{Io, Order, Protocol, Request};
 use self::message::Letter;
 use self::ready::{Job, Unwritten};
 use self::storage::{Record, Storage};
+
+/// Set if the calls and options that trigger known findings are left out, so that runs get further.
+static AVOIDS_KNOWN: LazyLock<bool> = LazyLock::new(|| std::env::var_os("AVOID_KNOWN").is_some());
+
+/// Draws a switch that triggers a known finding.
+fn may_trigger(switch: &str, io: &Io<'_, Node>) -> bool {
+    !*AVOIDS_KNOWN && io.switch(switch)
+}
 
 /// One node.
 pub struct Node {
@@ -49,6 +58,7 @@ impl Protocol for Node {
 
     const RAFT: bool = true;
     const DEDUPLICATES: bool = true;
+    const REJOINS: bool = true;
     const SETTINGS: &'static [&'static str] = &[
         "heartbeat",
         "pre_vote",
@@ -74,9 +84,9 @@ impl Protocol for Node {
             heartbeat_tick: ticks(settings.heartbeat.0),
             election_tick: ticks(timeout.low.0),
             max_election_tick: ticks(timeout.high.0) + 1,
-            pre_vote: settings.pre_vote,
+            pre_vote: settings.pre_vote || *AVOIDS_KNOWN,
             check_quorum: settings.check_quorum,
-            priority: io.priority() as i64,
+            priority: if *AVOIDS_KNOWN { 0 } else { io.priority() as i64 },
             max_size_per_msg: limits.append_bytes_max,
             max_inflight_msgs: limits.inflight_appends_max as usize,
             max_uncommitted_size: limits.uncommitted_bytes_max.max(limits.append_bytes_max),
@@ -143,8 +153,8 @@ impl Protocol for Node {
 
     fn order(&mut self, order: Order, io: &mut Io<'_, Self>) -> bool {
         let has_begun = match order {
-            Order::Campaign => self.raw.raft.promotable() && self.raw.campaign().is_ok(),
-            Order::Snapshot if !self.leads() && io.switch("request snapshots") => self.raw.request_snapshot().is_ok(),
+            Order::Campaign => (self.raw.raft.promotable() || !*AVOIDS_KNOWN) && self.raw.campaign().is_ok(),
+            Order::Snapshot if !self.leads() && may_trigger("request snapshots", io) => self.raw.request_snapshot().is_ok(),
             Order::Snapshot => self.take_snapshot(io),
             Order::HandOver(to) => self.leads().then(|| self.raw.transfer_leader(to)).is_some(),
             Order::Members { voters, learners, .. } => self.leads() && self.change_members(io.ids(), &voters, &learners),
@@ -181,18 +191,11 @@ impl Node {
                 if io.random().is_multiple_of(8) { SnapshotStatus::Failure } else { SnapshotStatus::Finish },
             );
         }
-        if io.random().is_multiple_of(32) {
-            self.stop_if_removed();
-        }
-        // By the documentation, the caller must see to it that a joint change ends.
-        if self.leads() && !self.raw.raft.has_pending_conf() && !self.raw.store().members.voters_outgoing.is_empty() {
-            let _ = self.raw.propose_conf_change(Vec::new(), ConfChangeV2::default());
-        }
     }
 
-    /// raft-rs leaves it to the caller to take a leader offline that has lost its vote.
-    fn stop_if_removed(&mut self) {
-        if self.leads() && !self.raw.raft.promotable() {
+    /// Some operators take a leader offline as soon as it has lost its vote.
+    fn stop_if_removed(&mut self, io: &Io<'_, Self>) {
+        if !may_trigger("removed leaders linger", io) && self.leads() && !self.raw.raft.promotable() {
             self.raw.raft.become_follower(self.raw.raft.term, raft::INVALID_ID);
         }
     }

@@ -120,9 +120,7 @@ impl Node {
                 Err(error) => io.fail(error),
             }
             self.report_members(io);
-            if !io.switch("removed leaders linger") {
-                self.stop_if_removed();
-            }
+            self.stop_if_removed(io);
         } else if !entry.data.is_empty() {
             let request: Request = postcard::from_bytes(&entry.data).expect("a request");
             io.answer(request.id, self.raw.mut_store().replica.apply(&request));
