@@ -191,11 +191,15 @@ impl Node {
                 if io.random().is_multiple_of(8) { SnapshotStatus::Failure } else { SnapshotStatus::Finish },
             );
         }
+        if io.random().is_multiple_of(32) {
+            self.stop_if_removed();
+        }
     }
 
-    /// Some operators take a leader offline as soon as it has lost its vote.
-    fn stop_if_removed(&mut self, io: &Io<'_, Self>) {
-        if !may_trigger("removed leaders linger", io) && self.leads() && !self.raw.raft.promotable() {
+    /// By the documentation, the caller takes removed peers offline. A leader that has become a learner gets no such help.
+    fn stop_if_removed(&mut self) {
+        let stays = self.raw.store().members.learners.contains(&self.raw.raft.id) && !*AVOIDS_KNOWN;
+        if self.leads() && !self.raw.raft.promotable() && !stays {
             self.raw.raft.become_follower(self.raw.raft.term, raft::INVALID_ID);
         }
     }

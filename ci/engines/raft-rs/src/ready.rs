@@ -6,7 +6,7 @@ use raft::{StateRole, Storage as _};
 use squall_sim::protocol::{Io, Request, RoleKind};
 
 use crate::storage::WHOLE_LOG;
-use crate::{Letter, Node};
+use crate::{Letter, Node, may_trigger};
 
 /// The things that wait for a record.
 pub struct Unwritten {
@@ -120,7 +120,9 @@ impl Node {
                 Err(error) => io.fail(error),
             }
             self.report_members(io);
-            self.stop_if_removed(io);
+            if !may_trigger("removed leaders linger", io) {
+                self.stop_if_removed();
+            }
         } else if !entry.data.is_empty() {
             let request: Request = postcard::from_bytes(&entry.data).expect("a request");
             io.answer(request.id, self.raw.mut_store().replica.apply(&request));
