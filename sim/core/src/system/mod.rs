@@ -138,6 +138,8 @@ pub trait System: Clone + Send + 'static {
     const CLONES: bool = true;
     /// True if a clock jump moves only the wall clock, which the system keeps itself.
     const HAS_WALL_CLOCK: bool = false;
+    /// True if the system empties a wiped disk itself, at a time that it chooses.
+    const EMPTIES_DISKS: bool = false;
 
     /// A copy for one run. It shares no state with other runs.
     #[must_use]

@@ -303,7 +303,12 @@ fn open_causes(path: &Path) -> Result<BTreeMap<String, String>, Refused> {
     for file in files.map_err(|error| Refused(format!("{}: {error}", shown::path(path))))? {
         let record = program().record(&file)?;
         if let Status::Open(_) = record.status {
-            causes.extend(failures::cause_of(&record)?.map(|cause| (cause.to_string(), file.display().to_string())));
+            match failures::cause_of(&record)? {
+                Some(cause) => _ = causes.insert(cause.to_string(), file.display().to_string()),
+                None => eprintln!("{}: found a run that passes, so this open record excuses nothing", shown::path(&file)),
+            }
+        } else if record.status == Status::New {
+            eprintln!("{}: found `status: New`, which excuses nothing; expected `status: Open(\"why\")`", shown::path(&file));
         }
     }
     Ok(causes)

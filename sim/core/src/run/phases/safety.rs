@@ -8,6 +8,7 @@ use std::sync::Arc;
 use squall_raft::types::NodeId;
 
 use crate::arena::Arena;
+use crate::disk::DiskFault;
 use crate::run::faults::actions::{Action, AlarmKind, Outputs};
 use crate::run::settings;
 use crate::run::{AlarmToken, Both, Run};
@@ -107,6 +108,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
                 arena.power_loss(NodeId(node), both);
             }
             Action::Start(node) => self.start_node(node, observer),
+            Action::Inflict { what: DiskFault::Wipe, .. } if S::EMPTIES_DISKS => {}
             Action::Inflict { node, fault, what, outside_atlas } => {
                 let (hooks, mut cx) = self.lend(observer);
                 cx.inflict(hooks, NodeId(node), fault, what, outside_atlas);

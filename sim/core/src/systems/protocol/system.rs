@@ -150,6 +150,8 @@ impl System for OwnProtocol {
     type Judge = Judge;
     type Hooks = Self;
 
+    const EMPTIES_DISKS: bool = true;
+
     fn set_up(&self, plan: Arc<Plan>, _: How, _: Abilities) -> Result<Setup<Self>, SettingsError> {
         let (mut plan, cannot) = (Arc::unwrap_or_clone(plan), self.cannot());
         let mut ignored = leave_out_conditions(&mut plan, &cannot);
@@ -226,7 +228,7 @@ impl Hooks<Self> for OwnProtocol {
                 });
                 cx.judge.sight.found_by("invariant", found.map(|found| Violation::new(Property::StateMachineSafety, found)));
                 if self.claims.is_raft {
-                    outages::judge(cx);
+                    outages::judge(self, cx);
                 }
             }
             Notice::FaultBegins(what, nodes) => cx.judge.outage.fault_began(what, nodes),
@@ -245,8 +247,6 @@ impl Hooks<Self> for OwnProtocol {
         match proposal {
             Proposal::StopClients => unserved(cx).is_none() || cx.clients.iter().all(crate::run::clients::Client::is_finished),
             Proposal::End { .. } => self.rules.eventually.is_empty() || eventually::hold(self, cx),
-            // The operator replaces the disk when its node is no member any more.
-            Proposal::DiskFault(_, DiskFault::Wipe) => false,
             _ => true,
         }
     }

@@ -65,7 +65,8 @@ impl What {
     /// True if it is [`Self::Deploy`], or needs that.
     #[must_use]
     pub fn is_of_deployment(&self) -> bool {
-        self.asks_for() == [Capability::Deployment]
+        // `Anything` would collect the capabilities of all general faults.
+        !matches!(self, Self::Anything(_)) && self.asks_for() == [Capability::Deployment]
     }
 }
 

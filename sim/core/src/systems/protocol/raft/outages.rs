@@ -1,12 +1,15 @@
 //! Outages of any Raft: while faults happen, a healthy quorum must have a leader that commits its log.
 //!
-//! Raft promises that only if the other nodes are silent: down, paused or cut off. The judge looks twice in each election timeout.
+//! Plain Raft promises that only if the other nodes are silent: down, paused or cut off. With pre-vote and check-quorum it also holds
+//! beside nodes with partial links. The judge looks twice in each election timeout.
 //! Not here: the stricter demand on our own engine (`systems::squall::liveness`).
 
 use squall_checkers::violation::{Property, Violation};
+use squall_raft::observation::RoleKind;
 use squall_raft::types::NodeId;
 
 use super::demands;
+use super::reports::Nodes;
 use crate::network::LinkFaults;
 use crate::protocol::system::OwnProtocol;
 use crate::run::clique;
@@ -34,12 +37,12 @@ impl Outage {
     }
 }
 
-pub(crate) fn judge(cx: &mut Context<'_, OwnProtocol>) {
+pub(crate) fn judge(protocol: &OwnProtocol, cx: &mut Context<'_, OwnProtocol>) {
     let now_ns = cx.now_ns();
     if now_ns < cx.judge.outage.due_ns || !cx.is_in_safety_phase() || !cx.has_checks() {
         return;
     }
-    let quorum = if serves(cx) { Vec::new() } else { healthy_quorum(cx).unwrap_or_default() };
+    let quorum = if serves(cx) { Vec::new() } else { healthy_quorum(protocol, cx).unwrap_or_default() };
     let outage = &mut cx.judge.outage;
     outage.due_ns = now_ns + cx.plan.engine.election_timeout.high.0 / 2;
     if quorum.is_empty() || quorum != outage.quorum {
@@ -49,7 +52,7 @@ pub(crate) fn judge(cx: &mut Context<'_, OwnProtocol>) {
     }
 }
 
-/// Returns whether entries are being applied, or a leader that a quorum follows has committed its whole log.
+/// Returns whether entries are being applied, or the leader has committed its whole log.
 fn serves(cx: &Context<'_, OwnProtocol>) -> bool {
     let (raft, engine) = (&cx.judge.raft, &cx.plan.engine);
     let is_done = |leader| raft.node(leader).commit >= raft.node(leader).log.len() as u64;
@@ -57,7 +60,7 @@ fn serves(cx: &Context<'_, OwnProtocol>) -> bool {
         || cx.judge.sight.cluster.leader().is_some_and(is_done)
 }
 
-fn healthy_quorum(cx: &Context<'_, OwnProtocol>) -> Option<Vec<NodeId>> {
+fn healthy_quorum(protocol: &OwnProtocol, cx: &Context<'_, OwnProtocol>) -> Option<Vec<NodeId>> {
     let faults = cx.faults();
     let acts = |node: NodeId| cx.judge.sight.cluster.get(node.0).is_some_and(|view| view.running && !view.paused);
     let works = |NodeId(from), NodeId(to)| {
@@ -66,8 +69,25 @@ fn healthy_quorum(cx: &Context<'_, OwnProtocol>) -> Option<Vec<NodeId>> {
     let are_linked = |one: NodeId, other: NodeId| faults.are_linked(one.0, other.0) && works(one, other) && works(other, one);
     let members = Vec::from_iter(cx.node_ids().map(|node| cx.judge.raft.node(node.0).members.configuration()));
     let quorum = clique::core(&members, |node| acts(node) && faults.is_well(node.0), are_linked)?;
-    let is_heard = |node: NodeId| acts(node) && quorum.iter().any(|other| !faults.is_cut_for_good(node.0, other.0));
-    cx.node_ids().all(|node| quorum.contains(&node) || !is_heard(node)).then_some(quorum)
+    cx.node_ids()
+        .all(|node| quorum.contains(&node) || !acts(node) || !may_disturb(protocol, cx, node.0, &quorum))
+        .then_some(quorum)
+}
+
+/// Returns whether a running node outside the quorum may keep it from serving. Pre-vote does not stop a node that is a candidate
+/// already, and check-quorum does not stop a leader that a quorum may answer.
+fn may_disturb(protocol: &OwnProtocol, cx: &Context<'_, OwnProtocol>, node: u64, quorum: &[NodeId]) -> bool {
+    let (faults, engine) = (cx.faults(), &cx.plan.engine);
+    let follows = |setting| protocol.claims.settings.contains(&setting);
+    let has_defences = engine.pre_vote && engine.check_quorum && follows("pre_vote") && follows("check_quorum");
+    let answers = |other: &u64| !faults.is_cut_for_good(node, *other) && !faults.is_cut_for_good(*other, node);
+    let is_harmful = match cx.judge.sight.cluster.get(node).map(|view| view.role) {
+        Some(RoleKind::Leader) if has_defences => {
+            cx.judge.raft.node(node).members.is_quorum((1..=cx.plan.nodes).filter(answers).fold(Nodes::default(), Nodes::with))
+        }
+        role => !has_defences || role == Some(RoleKind::Candidate),
+    };
+    is_harmful && quorum.iter().any(|other| !faults.is_cut_for_good(node, other.0))
 }
 
 /// States the outage with the symptom that it would have after the healing.

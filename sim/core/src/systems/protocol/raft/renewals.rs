@@ -12,6 +12,9 @@ use crate::run::context::Context;
 use crate::run::faults::actions::Order;
 use crate::scenario::Mark;
 
+/// The kind of the operator's alarm.
+const ALARM: u8 = 11;
+
 /// The time between two looks of the operator.
 const LOOK_EVERY_NS: u64 = 10_000_000;
 
@@ -32,7 +35,7 @@ pub(crate) fn begin(cx: &mut Context<'_, OwnProtocol>, node: u64, fault: u32) {
     if cx.judge.renewal.is_none_or(|earlier| !earlier.is_empty) {
         let had_alarm = cx.judge.renewal.replace(Renewal { node, fault, is_empty: false, order_at_ns: 0 }).is_some();
         if !had_alarm {
-            cx.wake(cx.now_ns(), 0, 0);
+            cx.wake(cx.now_ns(), ALARM, 0);
         }
     }
 }
@@ -60,7 +63,7 @@ pub(crate) fn go_on(protocol: &mut OwnProtocol, cx: &mut Context<'_, OwnProtocol
         }
     }
     cx.judge.renewal = Some(job);
-    cx.wake(cx.now_ns() + LOOK_EVERY_NS, 0, 0);
+    cx.wake(cx.now_ns() + LOOK_EVERY_NS, ALARM, 0);
 }
 
 fn empty(protocol: &mut OwnProtocol, cx: &mut Context<'_, OwnProtocol>, node: NodeId) {
