@@ -249,3 +249,27 @@ fn r10_the_only_voter_sends_entries_before_its_term_is_durable_and_its_learner_c
     let second = |node: &RawNode<MemStorage>| (node.raft.raft_log.committed, node.raft.raft_log.all_entries()[1].data[0]);
     assert_eq!(Vec::from_iter(cluster.nodes.iter().map(second)), [(2, 1), (2, 9)]);
 }
+
+#[test]
+fn r11_a_removed_node_that_is_told_to_campaign_wins_and_panics() {
+    let mut cluster = Cluster::led(2, Config::new);
+    cluster.change(ConfChangeType::RemoveNode, 2);
+    cluster.settle(|_| false);
+    cluster.node(2).campaign().unwrap();
+    panics_with("called `Option::unwrap()` on a `None` value", || cluster.settle(|_| false));
+}
+
+#[test]
+fn r12_a_late_answer_of_a_removed_node_counts_for_its_empty_successor() {
+    let mut cluster = Cluster::led(3, Config::new);
+    let late = cluster.propose(1, |message| message.from == 3).remove(0);
+    for kind in [ConfChangeType::RemoveNode, ConfChangeType::AddNode] {
+        cluster.change(kind, 3);
+        cluster.settle(|message| message.to == 3);
+    }
+    cluster.nodes[2] = Cluster::new(3, Config::new).nodes.remove(2);
+    cluster.deliver(late);
+    cluster.settle(|message| message.to == 3);
+    cluster.node(1).ping();
+    panics_with("to_commit 2 is out of range [last_index 0]", || cluster.settle(|_| false));
+}
