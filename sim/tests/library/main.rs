@@ -26,3 +26,6 @@ mod scenario_tables;
 mod scenario_written;
 mod slips;
 mod world;
+
+/// The bundled scenarios that have few clients and operations on purpose.
+const SPARSE: [&str; 3] = ["general", "idle", "long-faults"];

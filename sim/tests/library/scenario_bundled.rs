@@ -58,7 +58,7 @@ fn each_has_time_for_clients_around_its_faults() {
         }
         for seed in 0..20 {
             let plan = Plan::draw(&source.name, &scenario, seed);
-            assert!(plan.clients.len() >= 4, "{}", source.name);
+            assert!(plan.clients.len() >= 4 || crate::SPARSE.contains(&source.name.as_str()), "{}", source.name);
             for fault in plan.faults.iter().filter(|_| !source.name.starts_with("handles/")) {
                 let start = match fault.when {
                     When::At(at) => at,

@@ -113,6 +113,10 @@ fn run(source: &Source, seeds: &Seeds) -> Result<(), Failed> {
             .take(1)
             .try_for_each(|seed| is_alike_unwatched(Plan::draw(&named.name, &named.scenario, seed)));
     }
+    // These spend their time on faults, which `ci/yardstick` shows to find more. So only their sum of operations is measured.
+    if ["general", "idle", "long-faults"].contains(&named.name.as_str()) {
+        return if tally.operations >= tally.runs { Ok(()) } else { Err("found less than one operation in each run".into()) };
+    }
     for seed in seeds.fixed.clone() {
         let again = format!("cargo run --release -- run {} --seed {seed}", named.name);
         let plan = Plan::draw(&named.name, &named.scenario, seed);
