@@ -7,7 +7,7 @@ use crate::process::FileName;
 const DIGITS: usize = 16;
 
 pub(super) fn name(prefix: &str, [first, second]: [u64; 2], ending: &str) -> FileName {
-    let digit = |number: u64, place: usize| char::from(b"0123456789abcdef"[(number >> (4 * place)) as usize & 15]);
+    let digit = |number: u64, place: usize| char::from(b"0123456789abcdef"[((number >> (4 * place)) & 15) as usize]);
     let digits = |number| (0..DIGITS).rev().map(move |place| digit(number, place));
     let mut name = String::with_capacity(prefix.len() + 2 * DIGITS + 1 + ending.len());
     name.push_str(prefix);
