@@ -15,7 +15,7 @@ use crate::protocol::system::OwnProtocol;
 use crate::run::clique;
 use crate::run::context::Context;
 use crate::run::text::Seconds;
-use crate::scenario::{Family, Nanos, What};
+use crate::scenario::{Nanos, What};
 use crate::system::{Caught, Symptom};
 use crate::systems::raft::outages::{allows_elections, usual_bound_ns};
 
@@ -29,9 +29,9 @@ pub(crate) struct Outage {
 }
 
 impl Outage {
-    /// Notes a fault that begins. It may be over before the next look. Orders that depose a leader count as faults.
+    /// Notes a fault that begins. It may be over before the next look. Of the orders, campaigns and handovers count as faults.
     pub fn fault_began(&mut self, what: &What, nodes: &[u64]) {
-        if what.family() != Family::Operator || !matches!(what, What::Snapshot(_) | What::Members(_) | What::Change { .. }) {
+        if !matches!(what, What::Snapshot(_) | What::Members(_) | What::Change { .. }) {
             self.quorum.retain(|node| !nodes.contains(&node.0));
         }
     }
