@@ -315,7 +315,8 @@ impl Identity {
         let relation = founding::compare((me, &self.record.founding), (from, &greeting.founding));
         let members = context.core.membership();
         let present = members.contains(node).then(|| members.incarnation(node));
-        let committed = context.core.members_at(context.core.commit_index()).incarnation(node);
+        let incarnation_at = |index| context.core.members_at(index).incarnation(node);
+        let committed = incarnation_at(context.core.commit_index());
         let (verdict, known) = match relation {
             Relation::Apart => (Verdict::Refused(Objection::OtherFounding), None),
             Relation::Undecided => return Ok(false),
@@ -325,7 +326,8 @@ impl Identity {
                 let mistaken = known.and_then(|known| verdict::mistaken(context.config.bug, known, &greeting.history));
                 #[cfg(feature = "mutants")]
                 let known = mistaken.as_ref().or(known);
-                verdict::judge((node, from.incarnation), greeting, known, Standing { present, committed })
+                let stored = known.map_or(committed, |known| incarnation_at(known.position.committed.index));
+                verdict::judge((node, from.incarnation), greeting, known, Standing { present, committed, stored })
             }
         };
         #[cfg(feature = "mutants")]

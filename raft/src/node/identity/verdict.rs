@@ -16,6 +16,8 @@ pub(super) struct Standing {
     pub present: Option<Incarnation>,
     /// Its incarnation by the committed entries.
     pub committed: Incarnation,
+    /// Its incarnation by the last committed entry that it is known to have on its disk.
+    pub stored: Incarnation,
 }
 
 /// The consequence of a greeting.
@@ -68,7 +70,7 @@ pub(super) fn judge(
         let is_final = standing.committed > known.incarnation || standing.present.is_none();
         return (if is_final { Verdict::Refused(Objection::Renewed) } else { Verdict::MayLead }, None);
     }
-    if continues(history, claimed, known) && !known.is_renewed {
+    if continues(history, claimed, known, standing) && !known.is_renewed {
         let present = standing.present.unwrap_or(known.incarnation);
         let incarnation = if claimed == present { claimed.max(known.incarnation) } else { known.incarnation };
         // The greetings of one start may overtake each other.
@@ -88,10 +90,12 @@ pub(super) fn judge(
 }
 
 /// Returns whether a folder has had all that is remembered of a member.
-fn continues(history: &History, claimed: Incarnation, known: &Known) -> bool {
+fn continues(history: &History, claimed: Incarnation, known: &Known, standing: Standing) -> bool {
     let has_batches = |batches: u64| batches.saturating_add(BATCHES_MAY_BE_LOST) >= known.position.batches;
     if history.folder != known.folder {
-        return claimed >= known.incarnation && history.adopted_at.is_some_and(has_batches);
+        // A member that was added again claims its new incarnation before that entry is durable, so a crash may take the claim back.
+        let lowest = known.incarnation.min(standing.stored).max(known.since);
+        return claimed >= lowest && history.adopted_at.is_some_and(has_batches);
     }
     let mut later = history.starts.iter().skip_while(|start| start.number < known.start.number);
     match later.next() {
