@@ -61,6 +61,8 @@ impl Judge {
                 if self.nodes.boot(node) > 1 {
                     self.check_rare(at, Fact::Restarted);
                 }
+                // The entry of its last members may not have been durable.
+                self.regrouped.extend(self.nodes.has_regrouped.then_some(node));
                 self.sight.came_up(node, term.0);
             }
             Observation::TermAdopted { term } => {
