@@ -58,6 +58,11 @@ impl<S: Subject> EngineHooks<S> {
             probe(cx);
         }
         let is_overdue = facts.is_overdue();
+        // The core was chosen before the election, which may have left a member behind that its quorum needs.
+        let has_lost_member = is_overdue && cx.healing().core.iter().any(|node| is_left_behind(cx, *node));
+        if has_lost_member && cx.core_or_end(self).is_none() {
+            return Standing { verdict: Ok(()), unmet: None, is_overdue };
+        }
         let unmet = is_overdue.then(|| facts.first_unmet()).flatten();
         Standing { verdict: facts.judge().and_then(|()| self.unmended(cx)), unmet, is_overdue }
     }
@@ -235,14 +240,18 @@ fn probe<S: Subject>(cx: &mut Context<'_, S>) {
     cx.request(to, Request::Register);
 }
 
-/// True if a node has gone back to a release without snapshots, and lacks entries that another node has purged.
+/// True if a node lacks entries that another node has purged, and it or its leader has gone back to a release without snapshots.
 pub(crate) fn is_left_behind<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> bool {
+    let went_back = |node: &NodeId| cx.judge.nodes.runs_first_release(node.0) && cx.judge.nodes.boot(node.0) > 1;
     let purged = |other| cx.with_process(other, |process| Some(process.core()?.log().head().index.0)).flatten();
     // Entries behind its commit index may belong to a leader that has failed.
     let committed = || cx.with_process(node, |process| Some(process.core()?.commit_index().0)).flatten();
-    cx.judge.nodes.runs_first_release(node.0)
-        && cx.judge.nodes.boot(node.0) > 1
-        && cx.node_ids().filter(|other| *other != node).filter_map(purged).any(|head| head > committed().unwrap_or(0))
+    let is_ahead = |other: NodeId| other != node && purged(other).is_some_and(|head| head > committed().unwrap_or(0));
+    let leader = || cx.with_process(node, |process| process.core()?.leader()).flatten();
+    if went_back(&node) {
+        return cx.node_ids().any(is_ahead);
+    }
+    cx.plan.engine.older_again > 0 && leader().filter(went_back).is_some_and(is_ahead)
 }
 
 /// Notes once that a healed cluster has such a node.
