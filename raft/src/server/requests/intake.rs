@@ -3,7 +3,6 @@
 //! Read next: [`super::status`] and [`super::gate`], which see each request first.
 
 use std::future::poll_fn;
-use std::sync::atomic::Ordering;
 use std::task::Poll;
 
 use super::answers::{Answer, ReplyTo};
@@ -23,10 +22,10 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Sends the node a request. The answer comes once, now or later. A busy node gets it together with those of other ready tasks.
     pub(in crate::server) fn request(&self, request: Request, reply_to: ReplyTo) {
         self.accept(request, reply_to);
-        if !self.waiting.is_busy.load(Ordering::Relaxed) {
+        if !self.waiting.is_busy() {
             return self.serve_accepted();
         }
-        if self.waiting.has_task.swap(true, Ordering::AcqRel) {
+        if self.waiting.set_task(true) {
             return;
         }
         // The caller's future may be dropped at any time, so a task of its own serves the queue.
@@ -34,7 +33,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.env.spawn(async move {
             let_others_run().await;
             if let Some(this) = this.upgrade() {
-                this.waiting.has_task.swap(false, Ordering::AcqRel);
+                this.waiting.set_task(false);
                 this.serve_accepted();
             }
         });

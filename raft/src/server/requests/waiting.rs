@@ -9,7 +9,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Mutex;
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::answers::ReplyTo;
 use crate::node::request::Request;
@@ -24,9 +24,9 @@ pub(in crate::server) type Asked = (Request, ReplyTo);
 pub(in crate::server) struct Waiting {
     queue: Mutex<VecDeque<Asked>>,
     /// True if the node owes answers.
-    pub(in crate::server) is_busy: AtomicBool,
+    is_busy: AtomicBool,
     /// True if a task is about to serve the queue.
-    pub(super) has_task: AtomicBool,
+    has_task: AtomicBool,
 }
 
 impl Waiting {
@@ -37,6 +37,19 @@ impl Waiting {
 
     pub(in crate::server) fn len(&self) -> usize {
         lock(&self.queue).len()
+    }
+
+    pub(in crate::server) fn set_busy(&self, is_busy: bool) {
+        self.is_busy.store(is_busy, Ordering::Relaxed);
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        self.is_busy.load(Ordering::Relaxed)
+    }
+
+    /// Notes whether a task is about to serve the queue, and returns whether one was.
+    pub(super) fn set_task(&self, has_task: bool) -> bool {
+        self.has_task.swap(has_task, Ordering::AcqRel)
     }
 
     /// Takes the next batch, and returns whether more requests are left.

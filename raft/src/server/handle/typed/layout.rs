@@ -18,17 +18,9 @@ use crate::server::handle::encoding::{Format, decode, decode_strictly, encode, e
 use crate::server::handle::survey::Level;
 use crate::server::handle::type_name::name_of;
 
-/// The first room for a command or an answer. Most of them then need no second allocation.
-const SHORT_BYTES: usize = 56;
-
-/// The answer `()`. Sessions keep answers, and this one needs no memory.
-const NOTHING: &[u8] = &[0, 0xf6];
-
 /// The beginning of a command or a snapshot.
 pub fn stamp(name: &str, version: u32) -> Vec<u8> {
-    let mut bytes = Vec::with_capacity(SHORT_BYTES);
-    bytes.extend([crc32c(name.as_bytes()).to_le_bytes(), version.to_le_bytes()].as_flattened());
-    bytes
+    [crc32c(name.as_bytes()).to_le_bytes(), version.to_le_bytes()].concat()
 }
 
 /// Checks that beginning, and returns the version and the rest.
@@ -57,13 +49,7 @@ pub(super) fn read_command<M: Machine>(bytes: &[u8]) -> Result<(M::Command, Leve
 }
 
 pub(super) fn answer<M: Machine>(value: &M::Answer) -> Bytes {
-    let mut prefix = Vec::with_capacity(SHORT_BYTES);
-    prefix.push(0);
-    match encode(value, prefix) {
-        Ok(bytes) if bytes == NOTHING => Bytes::from_static(NOTHING),
-        Ok(bytes) => bytes.into(),
-        Err(why) => no_answer(&format!("its answer cannot be encoded: {why}")),
-    }
+    encode(value, vec![0]).map_or_else(|why| no_answer(&format!("its answer cannot be encoded: {why}")), Bytes::from)
 }
 
 pub fn no_answer(why: &str) -> Bytes {
