@@ -285,7 +285,7 @@ impl<'a> LogLine<'a> {
         };
         let error = error.trim();
         if returned.is_none() && !error.is_empty() {
-            return Err(Wrong::new(format!("`{}` behind the value", error.chars().take(40).collect::<String>()), "nothing more"));
+            return Err(Wrong::new(format!("`{}` after the value", error.chars().take(40).collect::<String>()), "nothing more"));
         }
         Ok(Said { returned, f, value, error })
     }

@@ -142,7 +142,7 @@ impl Mirror {
     fn hole_on_disk(&self, index: u64) -> Box<Violation> {
         let (node, last) = (self.id, self.promised.log.last_index());
         violation(
-            format!("the disk of node {node} promised index {index} without what is behind index {last}"),
+            format!("the disk of node {node} promised index {index} without the entries after index {last}"),
             self.disk_evidence(),
         )
     }

@@ -15,8 +15,9 @@ pub(super) fn judge_cut(mirror: &Mirror, last_index: u64) -> Verdict {
 #[cold]
 fn cut_by_leader(mirror: &Mirror, last_index: u64, term: u64, elected: Witness) -> Box<Violation> {
     let (node, last) = (mirror.id, mirror.log.last_index());
-    let message =
-        format!("node {node} leads term {term}, and cut its log behind index {last_index}, which reached up to index {last}");
+    let message = format!(
+        "node {node} leads term {term}, and truncated its log after index {last_index}, which reached up to index {last}"
+    );
     let elected = elected.says(Observation::Role { node, term, role: Role::Leader });
     let lost = last_index.checked_add(1).and_then(|index| Some(mirror.log.slot(index)?.evidence(index)));
     Violation::new(Property::LeaderAppendOnly, message).because([elected]).because(lost)

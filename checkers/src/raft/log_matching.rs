@@ -85,6 +85,6 @@ pub(super) fn from_nowhere(mirror: &Mirror, index: u64, hash: u64) -> Box<Violat
 pub(super) fn term_falls(mirror: &Mirror, index: u64, term: u64) -> Box<Violation> {
     let (node, last) = (mirror.id, mirror.log.last_index());
     let before = mirror.log.last_term();
-    let message = format!("node {node} appended index {index} of term {term} behind index {last} of the higher term {before}");
+    let message = format!("node {node} appended index {index} of term {term} after index {last} of the higher term {before}");
     Violation::new(Property::LogMatching, message).because(mirror.log.slot(last).map(|slot| slot.evidence(last)))
 }

@@ -64,7 +64,7 @@ impl Mirror {
     #[cold]
     fn commit_beyond_log(&self, commit: u64, last_index: u64) -> Box<Violation> {
         let message =
-            format!("the commit index {commit} of node {} is behind the end of its log, which is index {last_index}", self.id);
+            format!("the commit index {commit} of node {} is past the end of its log, which is index {last_index}", self.id);
         let before = (self.commit == commit).then(|| self.commit_evidence());
         let last = self.log.slot(last_index).map(|slot| slot.evidence(last_index));
         Violation::new(Property::Monotone, message).because(before).because(last)

@@ -284,7 +284,7 @@ impl fmt::Display for Observation {
             Self::Append { node, index, term, hash } => {
                 write!(f, "node {node} appended index {index} of term {term} (hash {hash:016x})")
             }
-            Self::Truncate { node, last_index } => write!(f, "node {node} cut its log behind index {last_index}"),
+            Self::Truncate { node, last_index } => write!(f, "node {node} truncated its log after index {last_index}"),
             Self::Replace { node, index, hash } => {
                 write!(f, "node {node} replaced its log by a snapshot up to index {index} (hash {hash:016x})")
             }
@@ -300,7 +300,7 @@ impl fmt::Display for Observation {
                 write!(f, "the disk of node {node} promised index {index} of term {term} (hash {hash:016x})")
             }
             Self::DurableTruncate { node, last_index } => {
-                write!(f, "the disk of node {node} promised the cut behind index {last_index}")
+                write!(f, "the disk of node {node} promised the truncation after index {last_index}")
             }
             Self::DurableReplace { node, index, hash } => {
                 write!(f, "the disk of node {node} promised a snapshot up to index {index} (hash {hash:016x}) for its log")

@@ -228,7 +228,7 @@ fn maps_of_edn() {
     );
     assert_eq!(
         refused(&CasRegister::default(), &format!("{open}] 7")),
-        "f:2:3: found `7` behind the end of the history, expected nothing more"
+        "f:2:3: found `7` after the end of the history, expected nothing more"
     );
     let deep = format!("{{:process {}", "[".repeat(100_000));
     assert_eq!(refused(&CasRegister::default(), &deep), "f:1:75: found forms nested too deep, expected at most 64 levels");
@@ -260,7 +260,7 @@ fn lines_of_logs() {
             "INFO  jepsen.util - 1\t:invoke\t:jump\t1\n",
             "f:2:1: found operation `jump`, expected an operation of the model: read, write, cas",
         ),
-        ("INFO  jepsen.util - 1\t:invoke\t:write\t1 2\n", "f:2:1: found `2` behind the value, expected nothing more"),
+        ("INFO  jepsen.util - 1\t:invoke\t:write\t1 2\n", "f:2:1: found `2` after the value, expected nothing more"),
         (
             "INFO  jepsen.util - 99999999999999999999\t:invoke\t:write\t1\n",
             "f:2:1: found process 99999999999999999999, expected a process number of 64 bits",

@@ -145,7 +145,7 @@ fn a_disk_promises_an_entry_without_what_is_before_it() {
     story.append(2, 1);
     story.append(2, 1);
     let (term, hash) = story.log(2)[2];
-    let message = "the disk of node 2 promised index 3 without what is behind index 1";
+    let message = "the disk of node 2 promised index 3 without the entries after index 1";
     story.breaks(Observation::DurableAppend { node: 2, index: 3, term, hash }, AcknowledgedDurable, message, &[durable]);
 }
 

@@ -15,7 +15,7 @@ fn a_leader_cuts_its_log() {
     story.breaks(
         Observation::Truncate { node: 1, last_index: 1 },
         LeaderAppendOnly,
-        "node 1 leads term 2, and cut its log behind index 1, which reached up to index 3",
+        "node 1 leads term 2, and truncated its log after index 1, which reached up to index 3",
         &[elected, lost],
     );
 }
@@ -29,7 +29,7 @@ fn a_leader_overwrites_an_entry_without_a_word() {
     story.breaks(
         Observation::Append { node: 1, index: 1, term: 2, hash },
         LeaderAppendOnly,
-        "node 1 leads term 2, and cut its log behind index 0, which reached up to index 1",
+        "node 1 leads term 2, and truncated its log after index 0, which reached up to index 1",
         &[elected, lost],
     );
 }

@@ -48,7 +48,7 @@ fn a_log_in_which_terms_fall() {
     let mut story = Story::of(3);
     let last = story.append(1, 3);
     let lower = story.next_append(1, 2, 0);
-    let message = "node 1 appended index 2 of term 2 behind index 1 of the higher term 3";
+    let message = "node 1 appended index 2 of term 2 after index 1 of the higher term 3";
     story.breaks(lower, LogMatching, message, &[last]);
 }
 

@@ -68,7 +68,7 @@ fn a_commit_index_beyond_the_log() {
     story.clone().breaks(
         Observation::Commit { node: 1, term: 1, index: 2 },
         Monotone,
-        "the commit index 2 of node 1 is behind the end of its log, which is index 1",
+        "the commit index 2 of node 1 is past the end of its log, which is index 1",
         &[last],
     );
     story.commit(1, 1, 1);
@@ -80,7 +80,7 @@ fn a_cut_below_the_commit_index() {
     let committed = story.commit(3, 1, 2);
     story.append(3, 1);
     let (first, mut legal) = (story.clone().log(3)[0], story.clone());
-    let message = "the commit index 2 of node 3 is behind the end of its log, which is index 1";
+    let message = "the commit index 2 of node 3 is past the end of its log, which is index 1";
     let mut probe = story.clone();
     let violation = probe.checker.observe(500, 0, &Observation::Truncate { node: 3, last_index: 1 }).unwrap_err();
     assert!(violation.evidence[0].what.contains(&format!("{:016x}", first.1)), "the entry that is the last now");

@@ -47,7 +47,7 @@ pub trait StateMachine: Clone {
         self.apply(command)
     }
 
-    /// The reason why the state machine cannot go on, such as a command of a newer version or a database that has failed. A server
+    /// The reason why the state machine cannot continue, such as a command of a newer version or a database that has failed. A server
     /// then halts, and does not answer the command. The state machine must not change any more. The default is `None`.
     #[inline]
     fn failure(&self) -> Option<&str> {

@@ -52,7 +52,7 @@ impl Inflight {
     /// # Panics
     /// If it does not end after all earlier ones: a stream never sends an entry twice.
     pub fn push(&mut self, sent: Sent) {
-        assert!(self.last().is_none_or(|last| last < sent.end), "{sent:?} ends behind what is under way");
+        assert!(self.last().is_none_or(|last| last < sent.end), "{sent:?} ends after what is in flight");
         self.bytes = self.bytes.saturating_add(sent.bytes);
         self.appends.push_back(sent);
     }

@@ -296,7 +296,7 @@ impl LogView {
     #[inline(never)]
     fn refuse(&self, term: Term, index: LogIndex) -> ! {
         assert_eq!(index, self.last.index.next(), "entries are consecutive");
-        panic!("terms never fall along a log: {} behind {}", LogId { term, index }, self.last)
+        panic!("terms never fall along a log: {} after {}", LogId { term, index }, self.last)
     }
 
     /// Removes every entry behind `last`, with its payload. If the head is behind `last`, all entries are removed.

@@ -236,7 +236,7 @@ impl<S: StateMachine> Node<S> {
         Some(Job { number: running.seat.job, applier, saves: None, saved: None, entries: Vec::new(), done: Vec::new() })
     }
 
-    /// The reason why the state machine cannot go on. The one of the settings speaks for those that are being restored.
+    /// The reason why the state machine cannot continue. The one of the settings speaks for those that are being restored.
     #[cfg(feature = "driver")]
     #[inline]
     pub(crate) fn machine_failure(&self) -> Option<&str> {

@@ -60,7 +60,7 @@ impl<S: StateMachine> Node<S> {
         // A node that waits for a snapshot has nothing but its log.
         let order = if core.lacks_state() { &order[3..] } else { &order[..] };
         if let Some([(first, one), (second, other)]) = order.array_windows().find(|[one, other]| one.1 > other.1) {
-            return Err(format!("found {first} at {one}, behind {second} at {other}"));
+            return Err(format!("found {first} at {one}, after {second} at {other}"));
         }
         ensure!(core.lacks().is_none_or(|id| id.index > applied), "found a node that asks for an entry that it has applied");
         let is_due = applied < core.commit_index() && matches!(core.log().payload(applied.next()), View::Ready(_));

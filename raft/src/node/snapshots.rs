@@ -639,7 +639,7 @@ impl<S: StateMachine> Snapshots<S> {
         ensure!(self.schedule.is_due(latest) || may_wait, "found no snapshot due by index {latest}");
         ensure!(
             self.asked.is_empty() || self.is_taking() || self.schedule.is_due(applied),
-            "found an order for a snapshot, and none due"
+            "found a request for a snapshot, and none due"
         );
         ensure!(self.kept.is_sorted_by(|one, next| one.0 < next.0), "found snapshots out of order");
         let is_kept = |file: &FileName| parse_name(file).is_some_and(|last| self.len_of(last).is_some());

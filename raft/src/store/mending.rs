@@ -293,7 +293,7 @@ impl Work {
 }
 
 fn length(frame: &Frame) -> usize {
-    usize::try_from(frame.len).expect("it lies in memory")
+    usize::try_from(frame.len).expect("it is in memory")
 }
 
 /// Writes into sectors, from a position on, and leaves out their stamps.

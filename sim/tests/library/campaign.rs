@@ -24,7 +24,7 @@ use squall_sim::run::Options;
 use squall_sim::run::subject::{Ask, HistoryOf, KvSubject, Subject};
 use squall_sim::scenario::{self, Mark, Scenario};
 use squall_sim::seeds::record::{Record, Status};
-use squall_sim::seeds::replay::{check, replay};
+use squall_sim::seeds::replay::{check, guard, replay};
 
 const BRIEF: &str = r#"Scenario(nodes: 3, safety: "600ms", clients: [Kv(count: 4)]"#;
 
@@ -410,6 +410,13 @@ fn a_record_that_no_longer_shows_its_story_is_stale() {
     let stale = Record { marks: vec![Mark::ReadConfirmedByRound, Mark::LeaderKilled], ..open };
     assert_eq!(replay(&stale).expect("valid").stale, [Mark::LeaderKilled]);
     assert_eq!(refusal(&stale), "is stale: it no longer reaches leader_killed");
+}
+
+#[test]
+fn a_record_is_stale_if_no_other_seed_reaches_its_marks_either() {
+    let shifted = Record { status: Status::Fixed, marks: vec![Mark::LeaderKilled], trace_hash: "0".repeat(16), ..passing() };
+    let refusal = guard(&shifted, 1, env!("CARGO_TARGET_TMPDIR").as_ref());
+    assert_eq!(refusal, Err("is stale: it no longer reaches leader_killed".to_owned()));
 }
 
 /// The record of a mutant's reproducer. The plain build must pass its plan, and the build with the mutant must fail as

@@ -56,7 +56,7 @@ impl<'a> Forms<'a> {
         self.within = self.reader.open();
         match self.reader.peek() {
             Some(more) if self.within.is_none() => {
-                Err(Wrong::new(format!("`{more}` behind the end of the history"), "nothing more").at(self.reader.place()))
+                Err(Wrong::new(format!("`{more}` after the end of the history"), "nothing more").at(self.reader.place()))
             }
             _ => {
                 self.histories += usize::from(self.within.is_some());

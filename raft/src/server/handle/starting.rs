@@ -290,7 +290,7 @@ async fn prepare<E: Env>(
         no_founding: file.filter(|file| !file.addresses().is_empty()).map(|file| {
             format!(
                 "found {} of a former member, but no log and no other member; mount the log's volume, or remove that file to \
-                 found a new, empty cluster",
+                 bootstrap a new, empty cluster",
                 file.path().display()
             )
         }),

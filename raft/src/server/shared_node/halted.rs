@@ -27,11 +27,11 @@ pub struct Halted {
     pub node: NodeId,
     /// The kind of failure, in a few fixed words.
     pub reason: &'static str,
-    /// The words of the state machine, if it [cannot go on](crate::StateMachine::failure).
+    /// The words of the state machine, if it [cannot continue](crate::StateMachine::failure).
     pub machine: Option<String>,
     /// The store's error with file and offset, if the store caused the halt.
     pub error: Option<StoreError>,
-    /// The folder of the log, if it lies in a file system.
+    /// The folder of the log, if it is in a file system.
     pub folder: Option<PathBuf>,
     /// The operating system's error of the last disk operation that failed, with file and offset.
     pub failure: Option<String>,
@@ -49,7 +49,7 @@ pub enum HaltCause {
     Log,
     /// The snapshot store cannot be used, or no snapshot has the entries that the log has dropped.
     Snapshot,
-    /// The state machine cannot go on, for example because it cannot read a command or restore a snapshot.
+    /// The state machine cannot continue, for example because it cannot read a command or restore a snapshot.
     Machine,
     /// A command has panicked, or other code within the node.
     Panic,
@@ -94,7 +94,7 @@ impl Halted {
     pub fn cause(&self) -> HaltCause {
         match self.reason {
             "a panic within the node" => HaltCause::Panic,
-            "the state machine cannot go on" => HaltCause::Machine,
+            "the state machine cannot continue" => HaltCause::Machine,
             "the snapshot store cannot be used" => HaltCause::Snapshot,
             reason if reason.starts_with("the head of the log was purged") => HaltCause::Snapshot,
             _ if self.error.is_some() => HaltCause::Log,

@@ -358,7 +358,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if state.node.machine_failure().is_some() {
             // The effects may answer the command that has failed, or remove the snapshot that could not be read.
             if state.halted.is_none() {
-                self.halt(state, "the state machine cannot go on");
+                self.halt(state, "the state machine cannot continue");
             }
             return;
         }
@@ -439,7 +439,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 reply_to.send(Answer::Query(id, query));
             }
         }
-        self.waiting.is_busy.store(!state.open.is_empty(), Ordering::Relaxed);
+        self.waiting.set_busy(!state.open.is_empty());
         if state.stopping {
             self.changed.notify_waiters();
         }

@@ -84,7 +84,7 @@ impl Backup {
         match step {
             Step::Incomplete { needed } => Says::Needs(SECTOR.saturating_add(needed)),
             Step::Complete(Frame { len, .. }) | Step::Damaged(Frame { len, written: true, .. }) => {
-                let end = SECTOR_BYTES + usize::try_from(len).expect("it lies in memory");
+                let end = SECTOR_BYTES + usize::try_from(len).expect("it is in memory");
                 let frame = bytes.slice(SECTOR_BYTES..end);
                 Says::Holds(Self { file: file.clone(), frame, zeros_to, is_damaged, boot: segment.boot(), chain, sequence })
             }

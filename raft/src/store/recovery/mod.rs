@@ -431,7 +431,7 @@ impl Recovery {
             }
             let kept = self.last_frame.as_mut().filter(|_| self.chain.is_at_end());
             if held.is_empty() {
-                let frame_bytes = usize::try_from(self.reader.offset() - cursor.offset).expect("it lay in memory");
+                let frame_bytes = usize::try_from(self.reader.offset() - cursor.offset).expect("it was in memory");
                 let (frame, rest) = bytes.split_at(frame_bytes);
                 if let Some(last) = kept {
                     last.bytes = piece.slice_ref(frame);

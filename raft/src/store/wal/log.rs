@@ -134,7 +134,7 @@ impl Log {
     #[inline(always)]
     pub(super) fn note_queued(&mut self, id: IoId, item: &Item) {
         let (before, mut last) = self.queued;
-        assert!(id > before, "ids ascend: {id} came behind {before}");
+        assert!(id > before, "ids ascend: {id} came after {before}");
         match item {
             Item::Persist(Persist::HardState(_)) => {}
             Item::Persist(Persist::Truncate { last: end }) => last = last.min(*end),

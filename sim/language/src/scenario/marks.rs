@@ -141,7 +141,7 @@ marks! {
     CoreSmallerThanCluster = "core_smaller_than_cluster": "Permanent faults or damaged disks left some nodes outside the core.",
     LeaderOutsideCore = "leader_outside_core": "A node outside the core led at the end of the safety phase.",
     DamagedTailRemoved = "damaged_tail_removed": "An elected candidate removed a damaged entry that a quorum lacks.",
-    OrderRefused = "order_refused": "A node refused an operator's order, or had nothing to do for it.",
+    OrderRefused = "order_refused": "A node refused an admin request, or had nothing to do for it.",
     OlderReleaseLeftBehind = "older_release_left_behind":
         "A node went back to an older release without snapshots, and needs one. It cannot catch up, so no progress is demanded of it.",
     TailLost = "tail_lost":
@@ -151,7 +151,7 @@ marks! {
     FirstMembersEdited = "first_members_edited":
         "A node started with settings that name other first members.",
     Drilled = "drilled": "A copy of a node's core was drilled. In `never`, this mark turns these drills off.",
-    ClusterFounded = "cluster_founded": "A handle with an empty folder founded a cluster.",
+    ClusterFounded = "cluster_founded": "A handle with an empty folder bootstrapped a cluster.",
     MemberJoined = "member_joined": "A handle with an empty folder joined a cluster.",
     JoinTimedOut = "join_timed_out": "A start failed because the node had not joined in time.",
     PlaceTaken = "place_taken": "A joining node took the place of a silent voter.",

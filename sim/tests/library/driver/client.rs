@@ -103,7 +103,7 @@ impl Drill {
             return breaks(ExactlyOnce, "lets a command take effect twice");
         }
         if callers == 1 && !cluster.effects.is_sorted() {
-            return breaks(Linearizability, "lets a command that was given up take effect behind the next one");
+            return breaks(Linearizability, "lets a command that was given up take effect after the next one");
         }
         Ok(())
     }

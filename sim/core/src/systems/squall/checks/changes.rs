@@ -133,7 +133,7 @@ impl Changes {
         match (known.named.last_mut(), cut) {
             (Some((index, Some(named))), Some(last)) if named != members => {
                 let found = format!(
-                    "node {node} has cut its log behind index {last}, and does not act by the members that index {index} names"
+                    "node {node} has truncated its log after index {last}, and does not act by the members that index {index} names"
                 );
                 return Some(Violation::new(Property::ElectionSafety, found));
             }

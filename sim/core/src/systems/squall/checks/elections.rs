@@ -125,7 +125,7 @@ impl Elections {
                 return broken(
                     Property::Linearizability,
                     node,
-                    "asks for votes as a successor, and nobody has handed over to it",
+                    "asks for votes as a successor, and nobody has transferred leadership to it",
                 );
             }
             Body::RequestVote { .. } | Body::RequestHandedVote { .. } => voter.must_ask = false,
@@ -145,7 +145,7 @@ impl Elections {
             Observation::MembersChanged { .. } => self.needed = 0,
             Observation::CampaignOrdered { .. } => voter.waits_until_ns = 0,
             Observation::TookOver { .. } if voter.rounds[1] < voter.rounds[0] => {
-                return broken(Property::Liveness, node, "takes over, and has heard a later round than that of the order");
+                return broken(Property::Liveness, node, "takes over, and has heard a later round than that of the transfer");
             }
             Observation::TookOver { term } => {
                 voter.is_handed_over = true;

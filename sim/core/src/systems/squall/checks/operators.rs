@@ -105,7 +105,7 @@ impl Operators {
     /// Judges the time of a refusal. An order that was begun may still take effect.
     fn refused_late(&self, at_ns: u64, node: u64, reply: &Reply) -> Option<Box<Violation>> {
         let is_late = matches!(reply, Reply::Refused(Refused::NotLeader { .. })) && *self.refuses_until_ns.get(&node)? < at_ns;
-        if is_late { super::broken(Property::ExactlyOnce, node, "refuses an order that it has begun") } else { None }
+        if is_late { super::broken(Property::ExactlyOnce, node, "refuses an admin request that it has begun") } else { None }
     }
 
     /// Judges an answer to an order.
@@ -126,7 +126,10 @@ impl Operators {
                 }
             },
             Reply::HandedOver { to } if to.0 == node => {
-                return Some(Violation::new(Property::Liveness, format!("node {node} says that it has handed over to itself")));
+                return Some(Violation::new(
+                    Property::Liveness,
+                    format!("node {node} says that it has transferred leadership to itself"),
+                ));
             }
             Reply::HandedOver { .. } => {
                 self.handed_over.insert(node);
@@ -183,11 +186,11 @@ impl Operators {
                 format!("node {node} has refused commands since {since_ns} ns for a successor that does not take over")
             }
             Body::Heartbeat { .. } if self.handed_over.contains(&node) => {
-                format!("node {node} has said that it has handed over, and leads on")
+                format!("node {node} has said that it has transferred leadership, and still leads")
             }
             Body::Heartbeat { .. } if !self.handovers.is_empty() => {
                 let (_, until_ns) = self.handovers.iter().find(|(of, until_ns)| *of == node && *until_ns < at_ns)?;
-                format!("node {node} still leads, and should have handed over or given up before {until_ns} ns")
+                format!("node {node} still leads, and should have transferred leadership or given up before {until_ns} ns")
             }
             _ => return None,
         };
@@ -213,7 +216,7 @@ impl Operators {
 fn appended_in_handover(node: u64, known: &Known<'_>) -> Option<Box<Violation>> {
     known.sight.cluster.get(node).filter(|view| view.role == RoleKind::Leader)?;
     known.counts.changes.members(node).filter(|members| members.is_voter(NodeId(node)))?;
-    super::broken(Property::Liveness, node, "adds to its log while it hands over")
+    super::broken(Property::Liveness, node, "appends to its log while it transfers leadership")
 }
 
 #[cfg(test)]

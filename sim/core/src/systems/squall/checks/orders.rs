@@ -34,7 +34,7 @@ impl Check<Fact<'_>, Known<'_>> for Orders {
                 return broken(
                     Property::AcknowledgedDurable,
                     node,
-                    "reports a change of the members, and its entry is not committed",
+                    "reports a membership change, and its entry is not committed",
                 );
             }
             Fact::Replied { reply: Reply::Changed { index }, .. } => {
@@ -73,7 +73,7 @@ impl Orders {
             return broken(
                 Property::ExactlyOnce,
                 node,
-                &format!("reports a change to {after:?}, and no valid order asks for it"),
+                &format!("reports a change to {after:?}, and no valid admin request asks for it"),
             );
         };
         self.0.remove(at);

@@ -87,7 +87,7 @@ impl Pipelines {
         }
         let end = entries.last()?.id.index.0;
         if prev.index.0 < std::mem::replace(&mut pipeline.sent, end) {
-            let again = format!("sends the entries behind {prev} to node {to} again, and no answer has shown them as lost");
+            let again = format!("sends the entries after {prev} to node {to} again, and no answer has shown them as lost");
             return super::broken(Property::Bounded, node, &again);
         }
         let (appends, bytes) = (pipeline.under_way.len() as u64, pipeline.under_way.iter().map(|(_, bytes)| bytes).sum::<u64>());

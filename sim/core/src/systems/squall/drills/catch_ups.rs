@@ -272,7 +272,7 @@ pub(super) fn order_snapshot<M: StateMachine>(node: &mut LoneNode<'_, M>) -> Res
     node.settle()?;
     match node.told[heard..].iter().find_map(|told| if let Effect::Reply { reply, .. } = told { Some(reply) } else { None }) {
         Some(Reply::SnapshotTaken { index } | Reply::NothingNew { index }) => Ok(Some(*index)),
-        None if node.boots == boots => Err("does not answer an order for a snapshot".to_owned()),
+        None if node.boots == boots => Err("does not answer a request for a snapshot".to_owned()),
         _ => Ok(None),
     }
 }

@@ -138,7 +138,7 @@ impl<'a, M: StateMachine> LoneNode<'a, M> {
         if self.work(STEPS_MAX)? {
             return Err("never comes to rest".to_owned());
         }
-        if self.must_halt { Err("goes on after a sync of its folder has failed".to_owned()) } else { self.node.audit() }
+        if self.must_halt { Err("continues after a sync of its folder has failed".to_owned()) } else { self.node.audit() }
     }
 
     /// Takes so many steps. Returns whether there was work for all of them.

@@ -77,7 +77,7 @@ impl Checks {
         if let (Some(link), Ok(_)) = (begun.call.link, self.commands.alone.binary_search(&place))
             && self.commands.latest.insert(link, place) > Some(place)
         {
-            return breach("a command that was given up takes effect behind the next one");
+            return breach("a command that was given up takes effect after the next one");
         }
         Ok(())
     }

@@ -66,7 +66,7 @@ impl<M: StateMachine> Copies<M> {
     fn expect(&mut self, node: NodeId, order: Request, is_right: impl Fn(&Reply) -> bool) -> Result<(), String> {
         match self.ask(node, order.clone())?.replies {
             replies if replies.iter().any(is_right) => Ok(()),
-            replies => Err(format!("node {node} answers the order {order:?} with {replies:?}")),
+            replies => Err(format!("node {node} answers the admin request {order:?} with {replies:?}")),
         }
     }
 

@@ -134,7 +134,7 @@ impl Rehearsal {
                     effects.extend(self.acknowledge(&message));
                 }
                 Some(Effect::Send { message: Message { body: Body::TakeOver {}, .. }, .. }) if lacks_entry => {
-                    return self.breaks(Liveness, "hands over to a node that has not acknowledged its last entry");
+                    return self.breaks(Liveness, "transfers leadership to a node that has not acknowledged its last entry");
                 }
                 Some(_) => {}
                 None if self.facts.now < until => effects = self.wait_for_deadline(),
