@@ -46,3 +46,23 @@ fn a_node_halts_if_the_sync_of_a_snapshot_fails() {
     member.input(Input::DiskDone { op, result: Err(DiskError::Io) });
     assert_eq!((member.halted, member.disk.len()), (Some("a disk operation failed"), 0));
 }
+
+#[test]
+fn identity_files_are_made_anew_after_the_sync_of_their_names_has_failed() {
+    let mut member = Member::new(1, 3, Kv::default());
+    let creates = |member: &Member<Kv>| member.disk[0].1 == DiskOp::Create { file: "identity-a".into() };
+    member.files.clear();
+    for _ in 0..2 {
+        member.begin_restart();
+        while !creates(&member) {
+            member.disk_works_once();
+            assert!(!member.disk.is_empty(), "the start relies on a name that may not be durable");
+        }
+        while member.disk[0].1 != DiskOp::SyncDir {
+            member.disk_works_once();
+        }
+        let (op, _) = member.disk.pop_front().expect("the sync");
+        member.input(Input::DiskDone { op, result: Err(DiskError::Io) });
+        assert_eq!(member.halted.take(), Some("a disk operation failed"));
+    }
+}

@@ -178,14 +178,19 @@ impl Opening {
         // If it stays unreadable, the other one must not yield the number of this start again.
         let writes_both = is_incomplete || found.is_damaged || found.record.is_none();
         let mut record = make(found, &self.recovered);
-        self.rest.extend((0..2).filter(|which| self.lengths[*which].is_none()).map(|which| DiskOp::Create { file: name(which) }));
+        // A file gets content only when its name is durable. An empty one is made anew, because no later sync of the folder makes up
+        // for one that has failed.
+        for (which, len) in self.lengths.into_iter().enumerate().filter(|(_, len)| len.is_none_or(|len| len == 0)) {
+            self.rest.extend(len.map(|_| DiskOp::Remove { file: name(which) }));
+            self.rest.push_back(DiskOp::Create { file: name(which) });
+        }
+        self.rest.extend(is_incomplete.then_some(DiskOp::SyncDir));
         if writes_both {
             // New files take their room now, because the disk may be full later.
             self.rest.push_back(self.files.next_write(&mut record));
             self.files.turn();
         }
         self.rest.push_back(self.files.next_write(&mut record));
-        self.rest.extend(is_incomplete.then_some(DiskOp::SyncDir));
         self.record = Some(record);
     }
 }
