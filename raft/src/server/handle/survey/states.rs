@@ -29,9 +29,12 @@ impl Planner {
         self.applied.push_front(applied);
         let pace = applied.0.saturating_sub(self.applied.back()?.0);
         self.applied.truncate(ROUNDS_AHEAD);
+        let ahead = LogIndex(applied.0.saturating_add(pace));
+        // An entry that was chosen during a burst is out of reach afterwards.
+        let is_kept = |at, age| age < if at > ahead { ROUNDS_AHEAD } else { ROUNDS_KEPT };
         match &mut self.chosen {
-            Some((at, age)) if !has_rested || *age < ROUNDS_KEPT || *at == applied => *age = age.saturating_add(1),
-            chosen => *chosen = Some((LogIndex(applied.0.saturating_add(pace)), 1)),
+            Some((at, age)) if !has_rested || is_kept(*at, *age) || *at == applied => *age = age.saturating_add(1),
+            chosen => *chosen = Some((ahead, 1)),
         }
         self.chosen.map(|(at, _)| at)
     }
@@ -114,6 +117,13 @@ mod tests {
         assert_eq!(chosen, [10, 110, 180, 210, 200].map(LogIndex));
         assert!((201..260).all(|applied| planner.next(LogIndex(applied), false) == Some(LogIndex(200))));
         assert_eq!(planner.next(LogIndex(260), true), Some(LogIndex(263)));
+    }
+
+    #[test]
+    fn an_entry_that_a_burst_has_put_out_of_reach_is_given_up_early() {
+        let mut planner = Planner::default();
+        let chosen = [0, 0, 0, 0, 0, 0, 0, 60, 60, 60, 60].map(|applied| planner.next(LogIndex(applied), true));
+        assert_eq!(chosen[7..], [120, 120, 120, 60].map(|at| Some(LogIndex(at))));
     }
 
     #[test]
