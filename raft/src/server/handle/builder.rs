@@ -77,8 +77,8 @@ type Tune<T> = Vec<Box<dyn Fn(&mut T) + Send + Sync>>;
 pub struct Builder<M: Replicated> {
     pub(super) machine: M::Inner,
     pub(super) tap: OwnTap<M::Inner>,
-    /// A pointer, so that only a crate that calls [`Self::tap`] generates a driver for its state machine.
-    pub(super) launcher: MakeLauncher<M::Inner>,
+    /// Only [`Self::tap`] sets it, because a crate generates the whole driver behind each such pointer that it makes.
+    pub(super) launcher: Option<MakeLauncher<M::Inner>>,
     pub(super) wrappers: Vec<Box<dyn FnOnce(AnyMachine) -> AnyMachine + Send>>,
     pub(super) parts: Parts,
     pub(super) settings: Settings,
@@ -184,8 +184,7 @@ impl<M: Replicated> Builder<M> {
             config: Vec::new(),
             limits: Vec::new(),
         };
-        let launcher = |machine, _| launcher(AnyMachine::new(machine), None);
-        Self { machine, tap: None, launcher, wrappers: Vec::new(), parts, settings }
+        Self { machine, tap: None, launcher: None, wrappers: Vec::new(), parts, settings }
     }
 
     /// The host and port at which members and clients connect. Default: a free port on loopback. Any other host needs TLS, or
@@ -364,7 +363,7 @@ impl<M: Replicated> Builder<M> {
     /// A tap sees the node with its type of state machine, so the calling crate compiles a driver of its own.
     pub fn tap(mut self, tap: impl Tap<M::Inner>) -> Self {
         self.tap = Some(Box::new(tap));
-        self.launcher = launcher;
+        self.launcher = Some(launcher);
         self
     }
 }

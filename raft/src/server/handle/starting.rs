@@ -59,7 +59,8 @@ impl<M: Replicated> Builder<M> {
     /// # Errors
     /// See [`BuildError`].
     pub async fn start(self) -> Result<Raft<M>, BuildError> {
-        let Self { machine, tap, launcher, parts, mut settings, .. } = self;
+        let Self { machine, tap, launcher: tapped, parts, mut settings, .. } = self;
+        let launcher = tapped.unwrap_or(|machine, _| launcher(AnyMachine::new(machine), None));
         let (env, boot, file) = parts.open(&mut settings).await?;
         start(env, boot, settings, file, Hooks::of::<M>(&machine), launcher(machine, tap)).await.map(Untyped::typed)
     }
