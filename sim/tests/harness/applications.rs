@@ -33,6 +33,10 @@ impl<const VERSION: u32> Machine for Total<VERSION> {
         self.total
     }
 
+    fn query(&self, add: u8) -> Option<u64> {
+        (mistake() == "query" && add == 0).then_some(self.total)
+    }
+
     async fn tend<E: Env>(_: Raft<Self, E>) {
         if mistake() == "tokio" {
             tokio::time::sleep(Duration::from_secs(1)).await;
@@ -153,6 +157,8 @@ pub fn service_code_must_keep_the_promises_of_apply() {
 pub fn two_versions_meet() {
     let package = package("app-upgrade", "");
     package.run(("app-upgrade", ""), "", 0);
+    // An old member cannot read a query of version 2, which is no mistake.
+    package.run(("app-upgrade", "query"), "squall run --seeds 20", 0);
     has(&package.run(("app-upgrade", "version"), FIND, 10), &["differ in their answers to `", "they run different versions"]);
     has(&package.run(("app-stranger", ""), "", 2), &["found an old version named Queue, expected Total"]);
 }

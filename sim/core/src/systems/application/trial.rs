@@ -13,7 +13,7 @@ use squall_raft::{Applying, StateMachine as _};
 use super::lock;
 use super::review::Step;
 use super::system::App;
-use super::typed::{Code, Judge};
+use super::typed::{Code, Judge, NO_ANSWER};
 use super::value::Value;
 use crate::runner::verdict::Failure;
 use crate::system::{Caught, Cause, HISTORY, Symptom};
@@ -167,6 +167,10 @@ impl Reference for Copy<'_> {
 
     fn query(&mut self, query: &[u8]) -> String {
         self.trial.answer_text(self.trial.guard.call("in `query`", || self.machine().query(query)), true)
+    }
+
+    fn is_too_new(&self, query: &[u8], answer: &str) -> bool {
+        answer == NO_ANSWER && self.trial.app.old.as_ref().is_some_and(|old| old.code.command(query).is_none())
     }
 
     fn read(&mut self, query: &[u8]) -> Result<(), Broken> {

@@ -161,6 +161,11 @@ pub trait Reference {
     /// The text of the right answer to a query. It may be asked at several states for one read.
     fn query(&mut self, query: &[u8]) -> String;
 
+    /// Returns whether an answer is that of an old member which cannot read the query.
+    fn is_too_new(&self, _query: &[u8], _answer: &str) -> bool {
+        false
+    }
+
     /// Hears that a client has read the present state.
     fn read(&mut self, _query: &[u8]) -> Result<(), Broken> {
         Ok(())

@@ -163,7 +163,8 @@ impl Claim {
 
     fn confirm_read(&self, reference: &mut dyn Reference, index: u64) -> Result<(), WrongAnswer> {
         let (query, wrong) = (&self.end.call.bytes, |broken| self.wrong("after", index, broken));
-        if self.end.call.promise().is_read() {
+        let is_too_new = self.end.found().is_some_and(|found| reference.is_too_new(query, &found.text));
+        if self.end.call.promise().is_read() && !is_too_new {
             self.confirm(&reference.query(query)).and_then(|()| reference.read(query)).map_err(wrong)?;
         }
         let states = self.state.as_ref().and_then(|found| Some((found, reference.state_text()?)));
