@@ -20,7 +20,7 @@ const REJOIN: &str = "ask the other members with `squallctl status`: if they hav
 const RENEW: &str = "send `Change::renewed` to the leader, move this folder aside, and start the member in its new incarnation";
 
 /// The reason why a server has halted. It is displayed as one line.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Halted {
     /// The member that has halted.
@@ -55,6 +55,13 @@ pub enum HaltCause {
     Panic,
     /// Anything else, such as a folder that the other members refuse. A later release may give it a variant.
     Other,
+}
+
+/// The same as `Display`, because a `main` that returns an error prints this.
+impl fmt::Debug for Halted {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
 }
 
 impl fmt::Display for Halted {
@@ -94,7 +101,7 @@ impl Halted {
     pub fn cause(&self) -> HaltCause {
         match self.reason {
             "a panic within the node" => HaltCause::Panic,
-            "the state machine cannot continue" => HaltCause::Machine,
+            "the state machine cannot go on" => HaltCause::Machine,
             "the snapshot store cannot be used" => HaltCause::Snapshot,
             reason if reason.starts_with("the head of the log was purged") => HaltCause::Snapshot,
             _ if self.error.is_some() => HaltCause::Log,

@@ -358,7 +358,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if state.node.machine_failure().is_some() {
             // The effects may answer the command that has failed, or remove the snapshot that could not be read.
             if state.halted.is_none() {
-                self.halt(state, "the state machine cannot continue");
+                self.halt(state, "the state machine cannot go on");
             }
             return;
         }
@@ -411,6 +411,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 Effect::Observe(observation) => {
                     match observation {
                         Observation::MembersChanged { .. } => state.members_since = None,
+                        Observation::Recovered { .. } => report::tell_of_damage(self.me, state.node.core()),
                         // With streams, no file ever ends the problem.
                         Observation::StatePersisted { .. }
                             if state.node.applier().is_some_and(|it| it.machine().streams_snapshots()) =>

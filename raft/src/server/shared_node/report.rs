@@ -8,6 +8,7 @@
 
 use std::fmt;
 
+use crate::core::Core;
 use crate::membership::Configuration;
 use crate::message::SnapshotPart;
 use crate::observation::{Audience, Observation};
@@ -120,6 +121,14 @@ pub(in crate::server) fn tell(node: NodeId, observation: &Observation) {
         Audience::Warned(text) => tracing::warn!(target: "squall", node, node_says = %observation, "{text}"),
         Audience::Alarmed(text) => tracing::error!(target: "squall", node, node_says = %observation, "{text}"),
         Audience::Requests | Audience::Developers => {}
+    }
+}
+
+/// Logs damage that a start has found. The node observes only the damage that it finds later.
+#[cold]
+pub(super) fn tell_of_damage(node: NodeId, core: Option<&Core>) {
+    if let Some(id) = core.and_then(|core| core.log().lost_behind(LogIndex(0))) {
+        tell(node, &Observation::RotFound { id });
     }
 }
 

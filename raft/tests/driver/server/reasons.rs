@@ -12,7 +12,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use crate::kit::{Log, Setup, addresses, folder, in_time, leads, until};
+use crate::kit::{Log, Setup, addresses, folder, in_time, leads, put, until};
 
 /// A listener that forwards its connections to another address and delays every byte in both directions.
 async fn distant(address: String, delay: Duration) -> String {
@@ -110,7 +110,29 @@ async fn a_server_whose_log_is_damaged_names_the_place_and_the_next_command() {
     for part in [&format!("{name}: damaged at byte 0"), &place, &format!("run `squallctl wal inspect '{place}'`")] {
         assert!(why.contains(part), "found {why:?}, expected {part:?}");
     }
+    assert_eq!(format!("{:?}", server.why_halted()), format!("Some({why})"), "a `main` prints its error so");
     log.until(&["ERROR", &why]).await;
+}
+
+#[tokio::test]
+async fn a_start_reports_a_damaged_entry() {
+    let (log, folder) = (Log::listen(), folder("damaged-entry"));
+    let server = Setup::single().start(&folder).await;
+    leads(&server, 1).await;
+    let Reply::Registered { session } = server.call(Request::Register).await else { panic!("no session") };
+    for (sequence, value) in [(1, b"rotten"), (2, b"intact")] {
+        assert!(matches!(server.call(put(session, sequence, "key", value)).await, Reply::Applied { .. }));
+    }
+    in_time("a shutdown", server.shutdown()).await;
+    for file in std::fs::read_dir(folder.join("log")).expect("a log").map(|entry| entry.expect("a file").path()) {
+        let mut bytes = std::fs::read(&file).expect("a file");
+        if let Some(at) = bytes.windows(6).position(|found| found == b"rotten") {
+            bytes[at] ^= 1;
+            std::fs::write(&file, bytes).expect("a file");
+        }
+    }
+    let _server = Setup::single().start(&folder).await;
+    log.until(&["ERROR", "an entry of the log is damaged on the disk"]).await;
 }
 
 /// Node 2 has a wrong address of node 1, so only node 1 can dial.
