@@ -53,7 +53,11 @@ pub fn load(argument: &str) -> Result<Vec<Source>, ScenarioError> {
     if path.exists() {
         return Ok(vec![file(path, stem(path))?]);
     }
-    let hint = error::suggest(argument, BUNDLED.iter().map(|(name, _)| *name));
+    let file = format!("{argument}.ron");
+    let hint = match Path::new(&file).is_file() {
+        true => format!("; did you mean \"{file}\"?"),
+        false => error::suggest(argument, BUNDLED.iter().map(|(name, _)| *name)),
+    };
     let expected = format!("a bundled scenario (see `squall scenario list`), a file or a folder{hint}");
     Err(ScenarioError::of_file(argument, "nothing of this name", expected))
 }
