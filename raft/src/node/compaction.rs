@@ -71,6 +71,7 @@ impl<S: StateMachine> Node<S> {
         out.observe(Observation::SnapshotDropped { last });
         let NodePhase::Running(running) = &mut self.phase else { return };
         running.refuse_snapshots(out);
+        running.snapshots.retry_rejected();
     }
 
     /// Lets the core take a snapshot over, and then the applier. At a boot, the applier has the state already.

@@ -47,6 +47,9 @@ const PARTS_PER_SYNC: u32 = 8;
 
 const ROOM_PAUSE_NS: u64 = 20_000_000;
 
+/// A snapshot that followers have rejected is sent again so often, if no other one can be taken.
+const RETRIES_MAX: u32 = 3;
+
 /// The last entries and the lengths of some snapshots.
 pub(super) type Files = Vec<(LogId, u64)>;
 
@@ -78,6 +81,8 @@ pub(super) struct Snapshots<S> {
     streaming: Option<(Arc<stream::Step>, u64)>,
     /// Snapshots that a follower or this node could not read. They stay until another one takes their place, but are not sent again.
     damaged: BTreeSet<LogId>,
+    /// The last one that a follower could not read, and how often.
+    rejected: (LogId, u32),
     /// An answer to the leader, if nothing must be written before it.
     answer: Option<SnapshotInput>,
     /// The bytes that a leader may send without an answer.
@@ -151,6 +156,7 @@ impl<S: StateMachine> Snapshots<S> {
             reading: None,
             streaming: None,
             damaged: BTreeSet::new(),
+            rejected: Default::default(),
             answer: None,
             room_bytes: arriving::room_bytes(&config.raft.limits),
             reserve,
@@ -296,7 +302,16 @@ impl<S: StateMachine> Snapshots<S> {
     pub fn replace(&mut self, last: LogId) {
         self.streams.remove(last);
         self.damaged.insert(last);
+        self.rejected = (last, if self.rejected.0 == last { self.rejected.1.saturating_add(1) } else { 1 });
         self.schedule.take_soon();
+    }
+
+    /// Offers a rejected snapshot again, because no other one could be taken. A read may have gone wrong although the file is intact.
+    pub fn retry_rejected(&mut self) {
+        let (last, times) = self.rejected;
+        if times <= RETRIES_MAX && self.undamaged().next().is_none() {
+            self.damaged.remove(&last);
+        }
     }
 
     /// Notes that a follower needs a part.
