@@ -319,9 +319,15 @@ impl Core {
             if matches!(body, Body::RequestHandedVote { .. }) {
                 self.note_successor(from, out);
             }
+            let has_led = matches!(self.role, Role::Leader(_));
             self.adopt_term(now, envelope.term, out);
-            if let (Body::Vote { .. }, Role::Follower(follower)) = (&body, &self.role) {
-                self.outrun_until = follower.election_at;
+            match (&body, &mut self.role) {
+                (Body::Vote { .. }, Role::Follower(follower)) => self.outrun_until = follower.election_at,
+                // The sender may campaign in vain again and again. A leader of low priority would never catch up with its terms.
+                (Body::HeartbeatAck { .. }, Role::Follower(follower)) if has_led && !self.config.elections.pre_vote => {
+                    follower.election_at.0 = follower.election_at.0.saturating_sub(stretch_ns(&self.config));
+                }
+                _ => {}
             }
         }
         if envelope.term < self.hard.term {
@@ -489,6 +495,10 @@ fn draw_deadline(random: &mut Random, now: LocalTime, config: &Config) -> LocalT
         return LocalTime((now.0 / tick_ns + 2).saturating_mul(tick_ns));
     }
     let (min_ns, max_ns) = (config.timing.election_timeout_min_ns, config.timing.election_timeout_max_ns);
-    let stretch_ns = config.elections.stretch_ns(max_ns.saturating_sub(min_ns));
-    random.deadline(now, min_ns.saturating_add(stretch_ns), max_ns.saturating_add(stretch_ns))
+    random.deadline(now, min_ns.saturating_add(stretch_ns(config)), max_ns.saturating_add(stretch_ns(config)))
+}
+
+/// The time by which the node's priority delays its campaigns.
+const fn stretch_ns(config: &Config) -> u64 {
+    config.elections.stretch_ns(config.timing.election_timeout_max_ns.saturating_sub(config.timing.election_timeout_min_ns))
 }
