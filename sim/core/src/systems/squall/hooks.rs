@@ -191,7 +191,7 @@ impl<S: Subject> Hooks<S> for EngineHooks<S> {
 
     fn agrees(&mut self, cx: &mut Context<'_, S>, proposal: Proposal<'_>) -> bool {
         match proposal {
-            Proposal::DiskFault(node, fault) => self.admit_beside_slips(node, fault),
+            Proposal::DiskFault(node, fault) => self.admit_beside_slips(cx, node, fault),
             Proposal::Start(node) => self.prepare_folder(cx, node),
             Proposal::Restart(_) | Proposal::StopClients => true,
             Proposal::End { is_overdue } => self.go_silent(cx, is_overdue),

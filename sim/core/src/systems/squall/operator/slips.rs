@@ -157,13 +157,11 @@ impl<S: Subject> EngineHooks<S> {
     }
 
     /// Returns whether a disk fault may hit a node beside its slips, and notes it. A node that can read neither of its identity
-    /// files has only its settings, so nobody could notice that these were edited. It would also take a clone for the member.
-    pub(crate) fn admit_beside_slips(&mut self, node: NodeId, fault: &DiskFault) -> bool {
+    /// files has only its settings, so nobody could notice that these were edited. It would also take an impostor for the member.
+    pub(crate) fn admit_beside_slips(&mut self, cx: &Context<'_, S>, node: NodeId, fault: &DiskFault) -> bool {
         let hides_files = matches!(fault, DiskFault::Misdirect { .. } | DiskFault::Rot { .. })
             || matches!(fault, DiskFault::Errors { on, .. } if on.read);
-        let Slips { nodes, impostors, .. } = &self.slips;
-        let is_refused_clone = |other: &u64| *other != node.0 && nodes.get(other).is_some_and(|slips| slips.original.is_some());
-        if hides_files && impostors.iter().any(is_refused_clone) {
+        if hides_files && cx.node_ids().any(|other| other != node && self.has_slipped(cx, other)) {
             return false;
         }
         let slips = self.slips.of(node);
@@ -240,6 +238,7 @@ impl<S: Subject> EngineHooks<S> {
             let known = cx.with_disk(other, |disk| remembered(&identity_files(disk), member)).flatten();
             members.contains(node)
                 && !cx.is_damaged(self, other)
+                && !may_misread(cx, other)
                 && !self.may_run_older_release(cx.plan, other)
                 && known.is_some_and(&suffices)
         };
@@ -347,6 +346,12 @@ impl<S: Subject> EngineHooks<S> {
             self.slips.impostors.remove(&node.0);
         }
     }
+}
+
+/// True while a fault may keep a node from reading its identity files.
+fn may_misread<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> bool {
+    let mut in_force = cx.faults().struck.iter().filter(|struck| struck.ends_ns > cx.now_ns() && struck.nodes.contains(&node.0));
+    in_force.any(|struck| matches!(cx.plan.faults[struck.fault].what, What::Misdirect { .. } | What::DiskErrors { .. }))
 }
 
 fn entries_on_disk<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> Vec<LogId> {
