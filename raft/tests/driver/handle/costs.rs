@@ -12,6 +12,7 @@ use squall_raft::{Applying, Machine, StateMachine};
 use tokio::task::JoinSet;
 
 use crate::handle::hosts::{LONG, Notes, hosts, three};
+use crate::kit::until;
 
 static PASSES: AtomicUsize = AtomicUsize::new(0);
 
@@ -103,6 +104,8 @@ async fn the_calls_at_a_handle_reach_the_node_and_the_state_machine_together() {
     };
     let before = counts.trips.load(SeqCst);
     JoinSet::from_iter((0..200).map(each)).join_all().await;
+    // A read ends before the state machine is back.
+    until("a trip", || counts.trips.load(SeqCst) > before).await;
     let trips = counts.trips.load(SeqCst) - before;
     assert!((1..=20).contains(&trips), "200 reads take {trips} trips");
 
