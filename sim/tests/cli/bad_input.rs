@@ -96,7 +96,7 @@ fn an_unknown_name_is_refused_with_the_nearest_one() {
         assert_eq!(said.only_line(), format!("clam:1:1: found nothing of this name, {expected}"), "{arguments:?}");
         assert_eq!((said.code, said.out.as_str()), (2, ""), "{arguments:?}");
     }
-    folder.write("mine.ron", &brief(""));
+    folder.write("mine.ron", brief(""));
     assert!(folder.squall(&["run", "mine"]).only_line().ends_with("did you mean \"mine.ron\"?"));
     for (what, found) in [("calm", "no such file"), ("calm@x", "seed \"x\"")] {
         let said = folder.squall(&["diff", what, "calm@1"]);
