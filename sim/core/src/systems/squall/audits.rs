@@ -90,13 +90,15 @@ impl<S: Subject> EngineHooks<S> {
         let own = |process: &Node<S::Machine>| {
             // Before its first entry, a node has only the members of its settings, and an operator may have edited those.
             let core = knowing_members(process).filter(|core| core.log().last().index > LogIndex(0))?;
-            Some((core.log().last(), core.membership().clone()))
+            (!is_joining(node, core, core.log().last().index)).then(|| (core.log().last(), core.membership().clone()))
         };
         let Some((last, members)) = cx.with_process(node, own).flatten() else { return };
-        let differs = |process: &Node<S::Machine>| {
+        let differs = |other: NodeId, process: &Node<S::Machine>| {
             // A node knows no members before its snapshot, even if it has lost that snapshot.
             let is_known = |core: &&Core| core.log().holds(last) && core.snapshot().index <= last.index && !core.lacks_state();
-            knowing_members(process).filter(is_known).is_some_and(|core| *core.members_at(last.index) != members)
+            knowing_members(process)
+                .filter(is_known)
+                .is_some_and(|core| *core.members_at(last.index) != members && !is_joining(other, core, last.index))
         };
         // Nor does it know them before the state from which it has started, though it may offer an older snapshot.
         // That state is not noted yet for a node that has come up in this step.
@@ -104,7 +106,10 @@ impl<S: Subject> EngineHooks<S> {
             !cx.judge.sight.recovered.contains(&other.0)
                 && self.restored.get(other).is_none_or(|restored| *restored <= last.index)
         };
-        let other = cx.node_ids().filter(began_before).find(|other| cx.with_process(*other, differs) == Some(true));
+        let other = cx
+            .node_ids()
+            .filter(began_before)
+            .find(|other| cx.with_process(*other, |process| differs(*other, process)) == Some(true));
         if let Some(other) = other {
             let found = format!("node {node} and node {other} have the entry {last}, and know different members there");
             audit_fails(cx.judge, Property::ElectionSafety, found);
@@ -311,6 +316,12 @@ fn needed_behind<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> Option<LogInd
 /// The core of a node, unless damage may hide its members.
 fn knowing_members<M: StateMachine>(process: &Node<M>) -> Option<&Core> {
     process.core().filter(|core| !core.log().has_lost_members() && !core.log().is_damaged())
+}
+
+/// True if a node still acts by its first members at an entry, and these leave it out. It keeps such settings, and has no vote.
+fn is_joining(node: NodeId, core: &Core, index: LogIndex) -> bool {
+    let members = core.members_at(index);
+    !members.contains(node) && members == core.members_at(LogIndex(0))
 }
 
 /// The entries whose payloads a node has lost.
