@@ -89,7 +89,8 @@ pub struct Elections {
     pub check_quorum: bool,
     /// Priority in elections, from 0 to [`PRIORITY_MAX`], the default. Each step below the maximum lengthens the node's
     /// election timeouts by the width of their range. If two nodes heard the leader last at the same time, the one with
-    /// the higher priority campaigns first. A low priority never prevents a node from being elected.
+    /// the higher priority campaigns first. A low priority never prevents a node from being elected. So without pre-vote, a
+    /// leader that a follower's higher term has deposed campaigns once without that delay.
     pub priority: u8,
 }
 

@@ -79,7 +79,8 @@ pub(super) struct Snapshots<S> {
     reading: Option<OpId>,
     /// The step of that read and the length of its snapshot, if that is a stream.
     streaming: Option<(Arc<stream::Step>, u64)>,
-    /// Snapshots that a follower or this node could not read. They stay until another one takes their place, but are not sent again.
+    /// Snapshots that a follower or this node could not read. They stay until another one takes their place. Only
+    /// `retry_rejected` lets one be sent again.
     damaged: BTreeSet<LogId>,
     /// The last one that a follower could not read, and how often.
     rejected: (LogId, u32),
