@@ -73,8 +73,8 @@ impl<S: StateMachine> Node<S> {
         );
         // Beside those that are retained, the core may offer an old one, and each follower may be getting one.
         let retained = self.config.raft.snapshots.retained as usize;
-        let kept = running.snapshots.kept_up_to(running.settled());
-        let offers_old = running.snapshots.kept_up_to(core.snapshot().index) < kept;
+        let kept = running.snapshots.kept.count_up_to(running.settled());
+        let offers_old = running.snapshots.kept.count_up_to(core.snapshot().index) < kept;
         let kept_max = retained.saturating_add(usize::from(offers_old) + core.shipments().count());
         ensure!(
             kept <= kept_max || core.lacks_state() || running.snapshots.is_restoring(),
@@ -82,7 +82,7 @@ impl<S: StateMachine> Node<S> {
         );
         for (to, last, _) in core.shipments().filter(|(to, _, bytes)| *bytes > 0 && !core.membership().is_witness(*to)) {
             ensure!(
-                running.snapshots.len_of(last).is_some(),
+                running.snapshots.kept.len_of(last).is_some(),
                 "found the snapshot up to {last} removed, and node {to} is getting it"
             );
         }
@@ -153,7 +153,7 @@ impl<S: StateMachine> Node<S> {
         }
         let kinds = [
             ("segments", segments, self.store.segments()),
-            ("snapshots", snapshots, running.snapshots.kept()),
+            ("snapshots", snapshots, running.snapshots.kept.count()),
             // A leader may go on with the one that it was sending.
             ("parts of snapshots", parts, 1),
             ("unfinished files", unfinished, 0),

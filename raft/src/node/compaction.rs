@@ -116,14 +116,14 @@ impl<S: StateMachine> Node<S> {
         }
         // The state may come from a database. Followers and `squall wal revive` need a snapshot of the purged entries.
         let is_offered = running.core.log().head().index > LogIndex(0) && running.core.snapshot() == header.last;
-        let is_uncovered = is_offered && running.snapshots.len_of(header.last).is_none();
+        let is_uncovered = is_offered && running.snapshots.kept.len_of(header.last).is_none();
         // A database with light snapshots covers them itself, once it has persisted a state that came from a file.
         let is_uncovered =
-            if running.snapshots.is_light() { running.snapshots.len_of(header.last).is_some() } else { is_uncovered };
+            if running.snapshots.is_light() { running.snapshots.kept.len_of(header.last).is_some() } else { is_uncovered };
         if running.core.log().is_damaged() || is_uncovered {
             running.snapshots.schedule.take_soon();
         }
-        if running.snapshots.len_of(header.last).is_none() {
+        if running.snapshots.kept.len_of(header.last).is_none() {
             running.offer_another(header.last);
         }
         self.follow_up(now, out);

@@ -14,6 +14,7 @@ mod compaction;
 mod draft;
 mod identity;
 mod intake;
+mod kept;
 mod light;
 mod log_store;
 mod log_time;

@@ -15,15 +15,16 @@
 //! snapshot is behind, and no commit waits for its log.
 //!
 //! Not here: when a follower needs one ([`crate::core::snapshots`]), the bytes ([`crate::store::snapshot`]).
-//! Read next: [`super::draft`], [`super::arriving`], [`super::restore`].
+//! Read next: [`super::kept`], [`super::draft`], [`super::arriving`], [`super::restore`].
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::arriving::{self, Arriving};
 use super::draft::{Draft, Source, Step, piece_of_state};
+use super::kept::{Files, Kept};
 use super::request::Reply;
 use super::reserve::{Reserve, Room};
 use super::restore::{Restore, Restored};
@@ -47,18 +48,11 @@ const PARTS_PER_SYNC: u32 = 8;
 
 const ROOM_PAUSE_NS: u64 = 20_000_000;
 
-/// A snapshot that followers have rejected is sent again so often, if no other one can be taken.
-const RETRIES_MAX: u32 = 3;
-
-/// The last entries and the lengths of some snapshots.
-pub(super) type Files = Vec<(LogId, u64)>;
-
 /// A node's snapshots.
 #[derive(Clone, Debug)]
 pub(super) struct Snapshots<S> {
     pub schedule: Schedule,
-    /// Whole snapshots and their lengths, in the order of their last entries.
-    kept: Files,
+    pub kept: Kept,
     /// Requests for a snapshot, with the last entry that each must cover.
     asked: Vec<(RequestId, LogIndex)>,
     draft: Option<Draft<S>>,
@@ -79,11 +73,6 @@ pub(super) struct Snapshots<S> {
     reading: Option<OpId>,
     /// The step of that read and the length of its snapshot, if that is a stream.
     streaming: Option<(Arc<stream::Step>, u64)>,
-    /// Snapshots that a follower or this node could not read. They stay until another one takes their place. Only
-    /// `retry_rejected` lets one be sent again.
-    damaged: BTreeSet<LogId>,
-    /// The last one that a follower could not read, and how often.
-    rejected: (LogId, u32),
     /// An answer to the leader, if nothing must be written before it.
     answer: Option<SnapshotInput>,
     /// The bytes that a leader may send without an answer.
@@ -131,8 +120,7 @@ impl<S: StateMachine> Snapshots<S> {
     /// The snapshots that a boot found in the folder: those that help, and those to remove. `applied` is the last entry that
     /// the restored state covers. `parts` are snapshots that a leader was sending. The newest one goes on, but without the
     /// pieces that may not have been synced.
-    pub fn new(config: &NodeConfig<S>, (mut kept, useless): (Files, Files), mut parts: Files, applied: LogIndex) -> Self {
-        kept.sort_unstable();
+    pub fn new(config: &NodeConfig<S>, (kept, useless): (Files, Files), mut parts: Files, applied: LogIndex) -> Self {
         parts.sort_unstable();
         let unsynced = config.raft.limits.append_bytes_max.saturating_mul(PARTS_PER_SYNC.into());
         let begun = parts.pop().map(|(last, bytes)| (last, bytes.saturating_sub(unsynced)));
@@ -145,7 +133,7 @@ impl<S: StateMachine> Snapshots<S> {
             schedule: Schedule::behind(config, applied),
             garbage: useless.into_iter().map(|(last, _)| file_name(last)).chain(parts).collect(),
             begun,
-            kept,
+            kept: Kept::new(kept),
             newest: Bytes::new(),
             asked: Vec::new(),
             draft: None,
@@ -156,8 +144,6 @@ impl<S: StateMachine> Snapshots<S> {
             wanted: VecDeque::new(),
             reading: None,
             streaming: None,
-            damaged: BTreeSet::new(),
-            rejected: Default::default(),
             answer: None,
             room_bytes: arriving::room_bytes(&config.raft.limits),
             reserve,
@@ -178,7 +164,7 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// Marks these snapshots as damaged.
     pub fn without(mut self, damaged: &[LogId]) -> Self {
-        self.damaged = damaged.iter().copied().filter(|damaged| self.len_of(*damaged).is_some()).collect();
+        self.kept.note_damaged(damaged);
         self
     }
 
@@ -206,15 +192,9 @@ impl<S: StateMachine> Snapshots<S> {
         self.newest.clone()
     }
 
-    /// The length of a whole snapshot.
-    pub fn len_of(&self, last: LogId) -> Option<u64> {
-        self.kept.iter().find(|(kept, _)| *kept == last).map(|(_, bytes)| *bytes)
-    }
-
     /// The whole snapshots that are not known to be damaged, the newest first.
     pub fn undamaged(&self) -> impl Iterator<Item = LogId> + '_ {
-        let files = self.kept.iter().rev().map(|(last, _)| *last).filter(|last| !self.damaged.contains(last));
-        self.streams.on_offer().chain(files)
+        self.streams.on_offer().chain(self.kept.undamaged().map(|(last, _)| last))
     }
 
     /// Returns whether a snapshot of the state at an index is due, and no other one is in its way.
@@ -271,7 +251,7 @@ impl<S: StateMachine> Snapshots<S> {
     /// Takes a snapshot for an operator. Returns the answer if there is nothing new to cover.
     #[cold]
     pub fn order(&mut self, id: RequestId, applied: LogIndex) -> Option<Reply> {
-        let newest = self.kept.last().map_or(LogIndex(0), |(last, _)| last.index);
+        let newest = self.kept.newest().map_or(LogIndex(0), |(last, _)| last.index);
         // An older stream may have lost its records meanwhile, so each order counts anew.
         if newest >= applied {
             return Some(Reply::NothingNew { index: newest });
@@ -302,16 +282,14 @@ impl<S: StateMachine> Snapshots<S> {
     #[cold]
     pub fn replace(&mut self, last: LogId) {
         self.streams.remove(last);
-        self.damaged.insert(last);
-        self.rejected = (last, if self.rejected.0 == last { self.rejected.1.saturating_add(1) } else { 1 });
+        self.kept.note_rejected(last);
         self.schedule.take_soon();
     }
 
-    /// Offers a rejected snapshot again, because no other one could be taken. A read may have gone wrong although the file is intact.
+    /// Offers a rejected snapshot again, because no other one could be taken.
     pub fn retry_rejected(&mut self) {
-        let (last, times) = self.rejected;
-        if times <= RETRIES_MAX && self.undamaged().next().is_none() {
-            self.damaged.remove(&last);
+        if self.undamaged().next().is_none() {
+            self.kept.retry_rejected();
         }
     }
 
@@ -371,7 +349,7 @@ impl<S: StateMachine> Snapshots<S> {
     /// Sets more room aside if the log has grown. A snapshot under way uses that room.
     #[inline]
     pub fn follow_log(&mut self, log: &LogView, store: &Wal) {
-        let newest = self.kept.last().map_or((LogIndex(0), 0), |(last, bytes)| (last.index, *bytes));
+        let newest = self.kept.newest().map_or((LogIndex(0), 0), |(last, bytes)| (last.index, bytes));
         // A light snapshot needs no room, and its cost does not grow with the state.
         let newest = if self.is_light() { (self.schedule.latest(), 0) } else { newest };
         if self.is_proportional {
@@ -523,14 +501,13 @@ impl<S: StateMachine> Snapshots<S> {
             let part = Some(Box::new(SnapshotPart { last, file_bytes, offset, bytes }));
             return Some(News::Input(SnapshotInput::Read { to, part }));
         }
-        let sent = self.kept.iter().find(|(kept, _)| *kept == last && !self.damaged.contains(&last));
-        let file_bytes = sent.map(|(_, bytes)| *bytes);
+        let file_bytes = self.kept.undamaged().find(|(kept, _)| *kept == last).map(|(_, bytes)| bytes);
         let part = match (result, file_bytes) {
             (Ok(DiskReply::Bytes(bytes)), Some(file_bytes)) if !bytes.is_empty() => {
                 Some(Box::new(SnapshotPart { last, file_bytes, offset, bytes: bytes.clone() }))
             }
             // It was removed during the read, and a newer one takes its place.
-            _ if self.len_of(last).is_none() && self.kept.last().is_some_and(|(newest, _)| *newest > last) => None,
+            _ if self.kept.len_of(last).is_none() && self.kept.newest().is_some_and(|(newest, _)| newest > last) => None,
             _ => {
                 self.want_file(LogIndex(1)); // Another snapshot must take its place.
                 return Some(News::Unreadable(to, last));
@@ -559,15 +536,12 @@ impl<S: StateMachine> Snapshots<S> {
             Step::Write | Step::Persist => {}
             Step::Rename => draft.step = Step::SyncDir,
             Step::SyncDir => {
-                let whole = (draft.last, draft.bytes);
-                self.damaged.retain(|damaged| *damaged > draft.last);
-                self.kept.retain(|(last, _)| *last != draft.last);
-                self.kept.push(whole);
-                self.kept.sort_unstable();
+                let last = draft.last;
+                self.kept.add(last, draft.bytes);
                 let Source::Leader(arriving) = &mut draft.source else {
                     self.draft = None;
                     self.reserve.want();
-                    return Some(News::Taken(whole.0));
+                    return Some(News::Taken(last));
                 };
                 match arriving.take_restored() {
                     Some(restored) => return self.restored(config, restored),
@@ -587,10 +561,7 @@ impl<S: StateMachine> Snapshots<S> {
     fn restored(&mut self, config: &NodeConfig<S>, (header, applier): Restored<S>) -> Option<News<S>> {
         let Source::Leader(arriving) = self.draft.take()?.source else { return None };
         // A damaged snapshot may be newer, and would be retained in the place of this one.
-        for damaged in self.damaged.extract_if(.., |damaged| *damaged > header.last) {
-            self.kept.retain(|(last, _)| *last != damaged);
-            self.garbage.push(file_name(damaged));
-        }
+        self.garbage.extend(self.kept.take_damaged_behind(header.last).into_iter().map(file_name));
         self.schedule = Schedule::behind(config, header.last.index);
         self.light = self.light.take().map(|_| Light::default());
         self.reserve.want();
@@ -608,13 +579,13 @@ impl<S: StateMachine> Snapshots<S> {
     fn give_up(&mut self) -> News<S> {
         let Some(draft) = self.draft.take() else { return News::Dropped(LogId::default()) };
         if matches!(draft.step, Step::Restore(_)) {
-            self.kept.retain(|(kept, _)| *kept != draft.last); // It is damaged.
+            self.kept.forget(draft.last); // It is damaged.
         }
         // An earlier snapshot of the same state stays whole.
-        let is_kept = self.len_of(draft.last).is_some();
+        let is_kept = self.kept.len_of(draft.last).is_some();
         self.garbage
             .extend((!is_kept).then(|| file_name(draft.last)).into_iter().chain([draft.file()]).filter(|_| draft.has_file));
-        if self.kept.is_empty() {
+        if self.kept.count() == 0 {
             self.reserve.want_again()
         } else {
             self.reserve.want()
@@ -622,20 +593,10 @@ impl<S: StateMachine> Snapshots<S> {
         News::Dropped(draft.last)
     }
 
-    /// The number of whole snapshots on the disk.
-    pub const fn kept(&self) -> usize {
-        self.kept.len()
-    }
-
-    /// The number of those that cover no entry behind an index.
-    pub fn kept_up_to(&self, index: LogIndex) -> usize {
-        self.kept.iter().filter(|(last, _)| last.index <= index).count()
-    }
-
     /// Returns whether there are more snapshots than the retained ones.
     #[inline]
     pub const fn has_surplus(&self, retained: u32) -> bool {
-        self.kept.len() > retained as usize
+        self.kept.count() > retained as usize
     }
 
     /// Returns whether the newest snapshot is being read for the first time, so that it may still turn out damaged.
@@ -650,15 +611,14 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// Checks that no snapshot is forgotten, and no whole one is about to be removed.
     pub fn audit(&self, config: &NodeConfig<S>, applied: LogIndex) -> Result<(), String> {
-        let latest = due_behind(config, self.kept.last().map_or(applied, |(last, _)| last.index.max(applied)));
+        let latest = due_behind(config, self.kept.newest().map_or(applied, |(last, _)| last.index.max(applied)));
         let may_wait = self.schedule.bytes_min > 0 || config.machine.save(None).is_none();
         ensure!(self.schedule.is_due(latest) || may_wait, "found no snapshot due by index {latest}");
         ensure!(
             self.asked.is_empty() || self.is_taking() || self.schedule.is_due(applied),
             "found a request for a snapshot, and none due"
         );
-        ensure!(self.kept.is_sorted_by(|one, next| one.0 < next.0), "found snapshots out of order");
-        let is_kept = |file: &FileName| parse_name(file).is_some_and(|last| self.len_of(last).is_some());
+        let is_kept = |file: &FileName| parse_name(file).is_some_and(|last| self.kept.len_of(last).is_some());
         ensure!(!self.garbage.iter().any(is_kept), "found a snapshot that is both kept and about to be removed");
         match &self.draft {
             Some(Draft { source: Source::Leader(arriving), .. }) => arriving.audit(self.room_bytes),
@@ -682,14 +642,12 @@ impl<S: StateMachine> Snapshots<S> {
     /// Removes old snapshots, except those that are needed. The newest `count` stay. Only those up to `settled` are
     /// counted, because the log that a crash leaves may not fit the others.
     pub fn retain(&mut self, count: usize, settled: LogIndex, is_needed: impl Fn(LogId) -> bool) {
-        let counted = self.kept_up_to(settled);
-        let old = self.kept.drain(..counted.saturating_sub(count));
-        let (needed, gone): (Files, Files) = old.partition(|(last, _)| is_needed(*last));
+        let old = self.kept.count_up_to(settled).saturating_sub(count);
+        let gone = self.kept.take_useless(old, |last, _| !is_needed(last));
         if !gone.is_empty() {
             self.reserve.want(); // The disk may have refused it beside these.
         }
-        self.garbage.extend(gone.into_iter().map(|(last, _)| file_name(last)));
-        self.kept.splice(..0, needed);
+        self.garbage.extend(gone.into_iter().map(file_name));
     }
 }
 
@@ -744,7 +702,7 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// The last entry of the newest file or stream, if the node takes light snapshots.
     pub fn newest_beside_light(&self) -> Option<LogId> {
-        self.is_light().then(|| self.kept.last().copied().max(self.streams.ready().next()).unwrap_or_default().0)
+        self.is_light().then(|| self.kept.newest().max(self.streams.ready().next()).unwrap_or_default().0)
     }
 
     /// Returns whether a snapshot has a file that is not known to be damaged.
@@ -785,7 +743,7 @@ impl<S: StateMachine> Snapshots<S> {
     /// unless backups read streams.
     pub fn remove_stale(&mut self, helps: impl Fn(LogId) -> bool) {
         let log_bytes = if self.has_streams { u64::MAX } else { self.light.as_ref().map_or(0, |light| light.log_bytes) };
-        let stale = self.kept.extract_if(.., |(last, bytes)| *bytes <= log_bytes && !helps(*last));
-        self.garbage.extend(stale.map(|(last, _)| file_name(last)));
+        let stale = self.kept.take_useless(self.kept.count(), |last, bytes| bytes <= log_bytes && !helps(last));
+        self.garbage.extend(stale.into_iter().map(file_name));
     }
 }

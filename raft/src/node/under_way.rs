@@ -47,7 +47,7 @@ impl<S: StateMachine> Node<S> {
             NodePhase::Running(running) => {
                 let snapshots = &running.snapshots;
                 let sent = running.core.shipments().map(|(to, last, bytes)| {
-                    let total_bytes = snapshots.len_of(last);
+                    let total_bytes = snapshots.kept.len_of(last);
                     UnderWay { work: Work::Sending { to }, last, bytes, total_bytes }
                 });
                 snapshots.under_way().into_iter().chain(sent).collect()
