@@ -326,9 +326,10 @@ impl Core {
 
     /// Asks the leader for a snapshot, if this follower cannot go on without one.
     pub(super) fn ask_for_snapshot(&self, asked: Envelope, out: &mut impl Output) {
-        let lacks = self.lacks.filter(|_| self.lacks_state() || self.seeks_in_vain() || self.mends_in_vain());
+        let stays_damaged = self.seeks_in_vain() || self.mends_in_vain();
+        let lacks = self.lacks.filter(|_| self.lacks_state() || stays_damaged);
         // It does not acknowledge a damaged entry, so it never learns that the others have committed that one.
-        let blocks = || self.log.lost_behind(self.commit).filter(|_| self.mends_in_vain());
+        let blocks = || self.log.lost_behind(self.commit).filter(|_| stays_damaged);
         if let Some(lacks) = lacks.or_else(blocks) {
             // Without a term, nobody takes it for a snapshot that was damaged on its way.
             let last = LogId { term: Term(0), ..lacks };
