@@ -152,14 +152,20 @@ impl Core {
         self.commit_to(commit.min(covered), out);
     }
 
-    pub(super) fn on_heartbeat(&mut self, now: LocalTime, asked: Envelope, commit: LogIndex, out: &mut impl Output) {
+    /// Takes a heartbeat without answering it. Returns the last entry that is known to be equal to the leader's, or `None` if the
+    /// sender is refused.
+    pub(super) fn take_heartbeat(
+        &mut self,
+        now: LocalTime,
+        asked: &Envelope,
+        commit: LogIndex,
+        out: &mut impl Output,
+    ) -> Option<LogIndex> {
         if !self.follow(now, asked.from.node, out) {
-            return;
+            return None;
         }
         let (last, term) = (self.log.last(), self.hard.term);
-        let Role::Follower(follower) = &mut self.role else {
-            return;
-        };
+        let Role::Follower(follower) = &mut self.role else { return None };
         // The leader's word is not enough, because this disk may have lost what it had acknowledged. Only the leader makes entries of
         // its term, so a log that ends in one is equal to the leader's. Otherwise only its appends of this boot have shown that.
         let equal = if last.term == term { last.index } else { LogIndex(0) };
@@ -170,6 +176,11 @@ impl Core {
         if commit > last.index {
             self.know_own_past(LogId { term, index: commit }, out);
         }
+        Some(tail)
+    }
+
+    pub(super) fn on_heartbeat(&mut self, now: LocalTime, asked: Envelope, commit: LogIndex, out: &mut impl Output) {
+        let Some(tail) = self.take_heartbeat(now, &asked, commit, out) else { return };
         // A node that forgot this term would follow an older leader, which could replace entries that are durable now.
         let term_is_durable = self.term_is_durable();
         #[cfg(feature = "mutants")]

@@ -106,11 +106,11 @@ impl Core {
         }
     }
 
-    /// Takes a question. It counts as an ordinary heartbeat, too.
+    /// Takes a question. It gets only one answer, because the ordinary heartbeat of its round is answered as well, and a short
+    /// queue would always drop the last of three.
     #[cold]
     pub(super) fn on_question(&mut self, now: LocalTime, asked: Envelope, index: LogIndex, out: &mut impl Output) {
-        self.on_heartbeat(now, Envelope { session: 0, ..asked }, index, out);
-        if self.leader() == Some(asked.from.node) {
+        if self.take_heartbeat(now, &asked, index, out).is_some() {
             self.readiness.question = Some((asked, index));
             self.answer_if_applied(out);
         }
