@@ -63,7 +63,9 @@ impl HandleHooks {
         if let Some(what) = due.iter().find_map(|machine| absence(cx, *machine, leader)).or_else(|| self.life_unmet(cx)) {
             return Some((None, what));
         }
-        if let Some(kind) = unserved(cx, TRIES_MIN) {
+        // Newer commands are rightly refused until an upgrade is finished, so they are no tries.
+        let too_new = cx.clients.iter().map(|client| client.caller().unreadable).filter(|_| self.life.begins_old());
+        if let Some(kind) = unserved(cx, [TRIES_MIN + too_new.sum::<usize>(), TRIES_MIN]) {
             return Some((None, format!("no {kind} that began after the healing is answered")));
         }
         if let Some(what) = self.system.service.unfinished().filter(|_| self.goal.is_draining) {
@@ -110,8 +112,9 @@ fn absence(cx: &Cx<'_>, machine: u64, leader: u64) -> Option<String> {
     Some(format!("node {machine} {what}"))
 }
 
-/// A kind of operation that the clients use, and of which none is answered since the healing, in at least so many tries.
-pub(super) fn unserved(cx: &Cx<'_>, tries_min: usize) -> Option<&'static str> {
+/// A kind of operation that the clients use, and of which none is answered since the healing, in at least so many tries of
+/// a write or a read.
+pub(super) fn unserved(cx: &Cx<'_>, tries_min: [usize; 2]) -> Option<&'static str> {
     let is_late = |at_ns: Option<u64>| at_ns > Some(cx.healing().at_ns);
     let old = cx.clients.history().iter().count().saturating_sub(RECENT_OPERATIONS);
     let lacks = |is_read: bool| {
@@ -120,7 +123,7 @@ pub(super) fn unserved(cx: &Cx<'_>, tries_min: usize) -> Option<&'static str> {
         let mut tries = cx.clients.history().iter().skip(old).filter(|tried| tried.input.1 == is_read).peekable();
         !answers.any(is_late)
             && tries.peek().is_some()
-            && tries.filter(|tried| is_late(Some(tried.invoked_at))).count() >= tries_min
+            && tries.filter(|tried| is_late(Some(tried.invoked_at))).count() >= tries_min[usize::from(is_read)]
     };
     // Each client of the outside has a `ClusterClient`, which must recover by itself.
     let is_stuck = cx

@@ -52,7 +52,7 @@ impl Hooks<Handles> for HandleHooks {
         if !matches!(proposal, Proposal::StopClients) {
             return self.life_agrees(cx, &proposal);
         }
-        let is_served = demands::unserved(cx, 0).is_none() || cx.clients.iter().all(Client::is_finished);
+        let is_served = demands::unserved(cx, [0; 2]).is_none() || cx.clients.iter().all(Client::is_finished);
         self.goal.is_draining = is_served && self.life_agrees(cx, &proposal);
         self.goal.is_draining
     }

@@ -32,6 +32,8 @@ pub struct Caller {
     pub(crate) wrote_ns: Option<u64>,
     /// The same for a read.
     pub(crate) read_ns: Option<u64>,
+    /// The number of its writes since the healing that a member could not read.
+    pub(crate) unreadable: usize,
     /// True from the beginning of an operation at the outside until the next answer.
     pub(crate) is_waiting: bool,
 }
@@ -89,6 +91,10 @@ impl system::Caller<Handles> for Caller {
                 Next::Done { output: text, index: None }
             }
             Reply::Absent => Next::Later,
+            Reply::Unreadable => {
+                self.unreadable += usize::from(planned.is_healed && !asked.is_query);
+                Next::Over(Outcome::Fail)
+            }
             Reply::Failed => Next::Over(Outcome::Fail),
             Reply::Unknown => Next::Over(Outcome::Unknown),
         }

@@ -50,6 +50,8 @@ pub enum Reply {
     },
     /// No call was made, because the process has no member or no connection.
     Absent,
+    /// The command had no effect, because a member cannot read it.
+    Unreadable,
     Failed,
     Unknown,
 }
@@ -169,7 +171,7 @@ impl fmt::Display for Reply {
         f.write_str(match self {
             Self::Done { text, .. } => text,
             Self::Absent => "not served here",
-            Self::Failed => "failed without effect",
+            Self::Unreadable | Self::Failed => "failed without effect",
             Self::Unknown => "unknown",
         })
     }
@@ -239,7 +241,7 @@ impl HashEncode for Reply {
         match self {
             Self::Done { answer, .. } => sink.bytes(answer),
             Self::Absent => sink.u64(1),
-            Self::Failed => sink.u64(2),
+            Self::Unreadable | Self::Failed => sink.u64(2),
             Self::Unknown => sink.u64(3),
         }
     }

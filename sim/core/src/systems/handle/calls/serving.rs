@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use squall_raft::node::request::Refused;
 use squall_raft::server::client::Options;
 use squall_raft::server::cluster::Reading;
 use squall_raft::server::env::Env as _;
-use squall_raft::{ClusterClient, Status};
+use squall_raft::{ClusterClient, Failure, Status};
 
 use super::draw::Swarm;
 use super::making::Callee;
@@ -57,7 +58,11 @@ pub async fn answer(local: Rc<process::Local>, Call(planned): Call) -> Reply {
     if end.took_ns < call.patience.drop_ns.unwrap_or(call.patience.in_ns()) {
         local.env.sleep(PAUSE_NS).await;
     }
-    if end.had_no_effect() { Reply::Failed } else { Reply::Unknown }
+    match end.failure() {
+        Some(Failure::Refused(Refused::Unreadable)) => Reply::Unreadable,
+        _ if end.had_no_effect() => Reply::Failed,
+        _ => Reply::Unknown,
+    }
 }
 
 /// Draws the call of an operation. A user's service gets the plain ones, which tell their index.

@@ -176,6 +176,11 @@ impl Life {
         self.site.slot(machine).place.is_wanted()
     }
 
+    /// True if the machines begin with the old version of the program.
+    pub const fn begins_old(&self) -> bool {
+        self.site.settings.begins_old
+    }
+
     fn machine(&self, machine: u64) -> &Machine {
         &self.machines[position(machine)]
     }
