@@ -61,7 +61,10 @@ impl Orders {
         if *why == ChangeError::Replaced {
             return None; // It belongs to an earlier order.
         }
-        if self.0.remove(at).may_fail(why) {
+        // An earlier order that has waited for voters may fail in this instant, too. The new one may then still be carried out.
+        let may_be_late = matches!(why, ChangeError::Silent(_)) && self.0[..at].iter().any(|order| order.node == node);
+        let order = if may_be_late { self.0[at].clone() } else { self.0.remove(at) };
+        if order.may_fail(why) {
             return None;
         }
         broken(Property::Liveness, node, &format!("refuses a change for a reason that is not true: {why}"))
