@@ -143,7 +143,7 @@ marks! {
     DamagedTailRemoved = "damaged_tail_removed": "An elected candidate removed a damaged entry that a quorum lacks.",
     OrderRefused = "order_refused": "A node refused an admin request, or had nothing to do for it.",
     OlderReleaseLeftBehind = "older_release_left_behind":
-        "A node went back to an older release without snapshots, and needs one. It cannot catch up, so no progress is demanded of it.",
+        "A node needs a snapshot, and it or its leader went back to an older release without snapshots. It cannot catch up, so no progress is demanded of it.",
     TailLost = "tail_lost":
         "A node started without the last batch that its disk had promised.",
     ImpostorHalted = "impostor_halted":
