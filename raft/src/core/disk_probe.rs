@@ -3,6 +3,9 @@
 //! A voter whose disk hangs still answers heartbeats, and in an idle cluster it lacks nothing. A step counts from the moment when it
 //! is appended. If its quorum needs that voter, nothing is committed any more, and no later change can undo the step.
 //! So the leader first appends a no-op, and takes the step when the voters that it needs have stored that entry.
+//!
+//! A probe that has taken longer than an election timeout proves little: a voter may have died since it answered, and a leader that
+//! was paused takes old answers for new ones. So a second probe follows. There is no third, because the voters may just be slow.
 //! Not here: the steps ([`super::membership`]).
 
 use std::iter::once;
@@ -18,6 +21,7 @@ use crate::types::{LocalTime, LogIndex, NodeId};
 pub(super) struct DiskProbe {
     index: LogIndex,
     since: LocalTime,
+    is_second: bool,
 }
 
 #[doc(hidden)]
@@ -27,8 +31,12 @@ impl Core {
         self.members.probes_disks = true;
     }
 
-    /// Returns whether the disks must be tested before this step.
-    pub(super) fn needs_probe(&self, next: &Configuration) -> bool {
+    /// Returns whether the disks must be tested before this step, or tested again.
+    pub(super) fn needs_probe(&self, now: LocalTime, next: &Configuration) -> bool {
+        let span_ns = self.config.timing.election_timeout_max_ns;
+        if self.members.probe.is_some_and(|probe| probe.is_second || probe.since.is_within_ns(span_ns, now)) {
+            return false;
+        }
         let members = self.membership();
         // A renewed voter has lost its disk, so the others are a quorum already.
         let is_renewed = |node: NodeId| next.contains(node) && next.incarnation(node) != members.incarnation(node);
@@ -40,7 +48,8 @@ impl Core {
 
     pub(super) fn begin_probe(&mut self, now: LocalTime, out: &mut impl Output) {
         self.append_as_leader(once(Payload::Noop), out);
-        self.members.probe = Some(DiskProbe { index: self.log.last().index, since: now });
+        self.members.probe =
+            Some(DiskProbe { index: self.log.last().index, since: now, is_second: self.members.probe.is_some() });
         self.replicate(out);
     }
 

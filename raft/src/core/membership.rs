@@ -356,7 +356,7 @@ impl Core {
                 if missed.is_some() || !promoted.all(has_caught_up) {
                     return self.wait_for_voters(now, missed, out);
                 }
-                if self.members.probe.is_none() && self.needs_probe(&next) {
+                if self.needs_probe(now, &next) {
                     return self.begin_probe(now, out);
                 }
                 #[cfg(feature = "mutants")]
