@@ -32,6 +32,8 @@ pub(crate) struct ShadowLog {
     /// The log as it was before it is read again. A node that mends a segment does without the payloads of purged entries, and
     /// they are known from here.
     earlier: SharedVec<(u64, u64)>,
+    /// The index of the last purged entry.
+    pub head: u64,
     hard: HardState,
     /// The snapshots by which the node has replaced its log in memory, with the hash of the log up to each.
     replacements: Vec<(LogId, u64)>,
@@ -55,6 +57,7 @@ impl ShadowLog {
             at: None,
             log: SharedVec::default(),
             earlier: SharedVec::default(),
+            head: 0,
             hard: HardState::default(),
             replacements: Vec::new(),
             unstamped: None,
@@ -240,6 +243,9 @@ impl ShadowLog {
 
     fn take_record(&mut self, record: Record, report: &mut impl FnMut(Seen)) {
         let node = self.node;
+        if let Record::Purge { through } = &record {
+            self.head = through.index.0;
+        }
         match record {
             Record::HardState(hard) => {
                 self.hard = hard;

@@ -72,22 +72,17 @@ impl<S: Subject> EngineHooks<S> {
         if cx.plan.engine.witnesses == 0 {
             return true;
         }
-        let log = |node: &NodeId| {
+        // A node that has just been started has not read its disk yet.
+        let head_and_last = |node: &NodeId| {
             let of =
                 |process: &Node<S::Machine>| process.core().map(|core| (core.log().head().index.0, core.log().last().index.0));
-            cx.with_process(*node, of).flatten()
+            let on_disk = || cx.judge.nodes.shadow(node.0).map(|shadow| (shadow.head, shadow.last_index()));
+            cx.with_process(*node, of).flatten().or_else(on_disk).unwrap_or_default()
         };
-        let head = core
-            .iter()
-            .filter(|node| is_witness(cx.plan, **node))
-            .filter_map(log)
-            .map(|(head, _)| head)
-            .max()
-            .unwrap_or_default();
-        // A node that has just been started has not read its disk yet.
-        let last = |node: &NodeId| log(node).map_or_else(|| cx.judge.nodes.last_on_disk(node.0), |(_, last)| last);
+        let heads = core.iter().filter(|node| is_witness(cx.plan, **node)).map(|node| head_and_last(node).0);
+        let head = heads.max().unwrap_or_default();
         let replicas: Vec<NodeId> =
-            core.iter().copied().filter(|node| !is_witness(cx.plan, *node) && last(node) >= head).collect();
+            core.iter().copied().filter(|node| !is_witness(cx.plan, *node) && head_and_last(node).1 >= head).collect();
         self.configurations(cx).iter().all(|members| replicas.iter().any(|node| members.is_voter(*node)))
     }
 
