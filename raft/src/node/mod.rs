@@ -374,7 +374,8 @@ impl<S: StateMachine> Node<S> {
 
     /// Restores the state machine for a log that was read.
     fn restore(&mut self, now: LocalTime, recovered: Recovered, out: &mut Effects<Self>) {
-        if let Some(restored) = persisted::restore(&self.config, &recovered.log) {
+        let persisted = persisted::restore(&self.config, &recovered.log);
+        if let Some(restored) = persisted.filter(|(header, _)| !persisted::is_outdated(&self.config, header, &recovered)) {
             return self.start_running(now, recovered, &[], Some(restored), out);
         }
         let next = Booting::begin(recovered, Vec::new(), &mut self.store, out);
@@ -391,6 +392,9 @@ impl<S: StateMachine> Node<S> {
             Next::StartsEmpty(recovered, damaged) => (*recovered, damaged, None),
         };
         damaged.iter().for_each(|last| out.observe(Observation::SnapshotDropped { last: *last }));
+        // An outdated database may still be the newest state that can be read.
+        let persisted = damaged.first().and_then(|_| persisted::restore(&self.config, &recovered.log));
+        let restored = restored.into_iter().chain(persisted).max_by_key(|(header, _)| header.last.index);
         if restored.is_none()
             && recovered.log.head().index > LogIndex(0)
             && !may_get_another(&recovered, self.config.raft.me.node)

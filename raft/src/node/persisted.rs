@@ -14,8 +14,9 @@ use super::restore::Restored;
 use crate::applier::snapshot::{Restoring, Saving};
 use crate::applier::{Applier, StateMachine};
 use crate::log_view::LogView;
+use crate::store::Recovered;
 use crate::store::snapshot::{Records, SnapshotHeader, put_record};
-use crate::types::LogIndex;
+use crate::types::{LogId, LogIndex};
 
 /// Records are taken from pieces of this length.
 const PIECE_BYTES: usize = 1 << 20;
@@ -70,6 +71,14 @@ fn persist<S: StateMachine>(applier: &mut Applier<S>, header: &SnapshotHeader) {
         parts.iter().for_each(|part| put_record(part, &mut note));
         note
     });
+}
+
+/// Returns whether the node has a newer snapshot of its log than a persisted state, as after the restore of a database's backup.
+/// A node that started from the older state could send followers no snapshot until it has taken another one. With light
+/// snapshots, it must take one for them anyway.
+pub(super) fn is_outdated<S: StateMachine>(config: &NodeConfig<S>, state: &SnapshotHeader, recovered: &Recovered) -> bool {
+    let is_newer = |(last, _): &(LogId, u64)| last.index > state.last.index && recovered.log.holds(*last);
+    !config.machine.has_light_snapshots() && recovered.snapshots.iter().any(is_newer)
 }
 
 /// Starts from the state that the state machine has kept, if it belongs to this log.

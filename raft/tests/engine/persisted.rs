@@ -115,6 +115,20 @@ fn only_later_entries_are_applied_again() {
     assert_eq!(one.answers(command(SESSION, 4, b"d")), output(8, b"abcd"));
 }
 
+#[test]
+fn an_outdated_state_gives_way_to_a_snapshot_unless_that_is_damaged() {
+    for (is_damaged, applied) in [(false, &[Applied(7)][..]), (true, &[Applied(5), Applied(6), Applied(7)])] {
+        let mut one = member();
+        one.config.raft.snapshots.trailing_entries = 9;
+        restart(&mut one);
+        let backup = one.config.machine.disk.lock().expect("no panic").clone();
+        assert_eq!(one.answers(Request::Snapshot), Reply::SnapshotTaken { index: LogIndex(6) });
+        *one.config.machine.disk.lock().expect("no panic") = backup;
+        one.files.iter_mut().filter(|(name, _)| is_damaged && name.0.starts_with("snap-")).for_each(|(_, bytes)| bytes[60] ^= 1);
+        assert_eq!(restart(&mut one), applied);
+    }
+}
+
 /// A change to a kept state and its note.
 type Change = fn(&mut Vec<u8>, &mut Vec<u8>);
 
