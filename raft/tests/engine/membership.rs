@@ -365,6 +365,26 @@ fn a_learner_whose_disk_hangs_gets_no_vote() {
 }
 
 #[test]
+fn a_late_answer_to_a_probe_gives_no_vote_to_a_dead_learner() {
+    let mut group = three();
+    assert!(matches!(change(&mut group, Change::default().learner(node(2)).without(node(3))), Reply::Changed { .. }));
+    group.members[0].ask(9, Request::Change(Change::default().voter(node(2))));
+    let hung = hang(&mut group, 1);
+    pass_ms(&mut group, 500);
+    group.members[1].disk.extend(hung);
+    group.members[1].disk_works();
+    group.is_down[1] = true;
+    for message in std::mem::take(&mut group.members[1].sent) {
+        group.members[0].input(Input::Message { from: node(2), message });
+    }
+    write(&mut group, 2, b"-two-");
+    assert_eq!(voters(&group, 0), [1]);
+    group.is_down[1] = false;
+    pass_ms(&mut group, 200);
+    assert_eq!(voters(&group, 0), [1, 2]);
+}
+
+#[test]
 fn a_promotion_that_waits_can_be_taken_back() {
     let mut group = three();
     group.join(3);
