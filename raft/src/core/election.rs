@@ -124,7 +124,7 @@ impl Core {
 
     /// A candidate that lacks payloads leads as soon as it has them.
     pub(super) fn lead_if_elected(&mut self, now: LocalTime, out: &mut impl Output) {
-        if !self.is_elected() {
+        if !self.is_elected() || self.awaits_entries() {
             return;
         }
         if self.log.is_damaged() {

@@ -148,8 +148,27 @@ impl<S: StateMachine> Node<S> {
     pub(super) fn admits(&mut self, now: LocalTime, from: NodeId, message: &Message, out: &mut Effects<Self>) -> bool {
         self.keep_in_touch(now, out);
         let is_known = |identity: &Identity| identity.counts(from, message.envelope.boot);
-        (self.identity.as_deref().is_some_and(is_known) && !matches!(message.body, Body::Greeting { .. }))
-            || self.with_identity(now, out, |identity, context| identity.examine(from, message, context)).unwrap_or(false)
+        let is_admitted = (self.identity.as_deref().is_some_and(is_known) && !matches!(message.body, Body::Greeting { .. }))
+            || self.with_identity(now, out, |identity, context| identity.examine(from, message, context)).unwrap_or(false);
+        if is_admitted && matches!(message.body, Body::RequestVote { .. } | Body::RequestHandedVote { .. } | Body::Vote { .. }) {
+            self.recall_committed(from, &message.body);
+        }
+        is_admitted
+    }
+
+    /// Lets no candidate win that lacks an entry which the sender of a vote, or of a request for one, is remembered to have
+    /// committed. The sender may have lost that entry, and the greeting that tells it so may still be on its way.
+    #[cold]
+    fn recall_committed(&mut self, from: NodeId, body: &Body) {
+        let (NodePhase::Running(running), Some(identity)) = (&mut self.phase, &self.identity) else { return };
+        let last = match *body {
+            Body::RequestVote { last } | Body::RequestHandedVote { last } => last,
+            Body::Vote { granted: true } => running.core.log().last(),
+            _ => return,
+        };
+        if let Some(known) = identity.record.known(from).filter(|known| last < known.position.committed) {
+            running.core.know_committed(known.position.committed);
+        }
     }
 
     /// Sends the news and saves the memory if that is due. The node needs no timer of its own for this, because each role has a

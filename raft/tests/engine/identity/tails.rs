@@ -2,6 +2,8 @@
 
 use squall_raft::message::Body;
 use squall_raft::observation::Observation;
+use squall_raft::process::Input;
+use squall_raft::types::NodeId;
 
 use super::Cluster;
 
@@ -65,4 +67,25 @@ fn it_elects_nobody_who_lacks_what_it_is_known_to_have_had() {
     cluster.lose_last_sector(2);
     cluster.assert_waits_for_the_first("ab");
     assert_eq!(cluster.group.told(2), b"ab");
+}
+
+#[test]
+fn it_elects_nobody_before_it_is_told_of_its_loss() {
+    for candidate in [1, 2] {
+        let mut cluster = Cluster::new(3);
+        cluster.write_past_the_second();
+        cluster.pass(1_000);
+        cluster.stop(0);
+        cluster.group.loses = |message| message.envelope.from.node.0 == 2 && matches!(message.body, Body::Greeting { .. });
+        // The third member hears only a greeting that says nothing about its new start.
+        cluster.member(1).boot.entropy += 100;
+        cluster.member(1).restart();
+        let message = cluster.member(1).sent.pop_back().expect("it greets the third member last");
+        cluster.lose_last_sector(2);
+        cluster.member(2).input(Input::Message { from: NodeId(2), message });
+        (0..5).for_each(|_| cluster.group.wake(candidate));
+        assert_eq!((cluster.leader(), cluster.losses(2)), (None, 0));
+        cluster.group.loses = |_| false;
+        cluster.assert_waits_for_the_first("ab");
+    }
 }
