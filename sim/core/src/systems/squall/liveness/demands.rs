@@ -58,9 +58,11 @@ impl<S: Subject> EngineHooks<S> {
             probe(cx);
         }
         let is_overdue = facts.is_overdue();
-        // The core was chosen before the election, which may have left a member behind that its quorum needs.
-        let has_lost_member = is_overdue && cx.healing().core.iter().any(|node| is_left_behind(cx, *node));
-        if has_lost_member && cx.core_or_end(self).is_none() {
+        // The core was chosen before the election, which may have left a member behind that its quorum needs. A late step of a
+        // change may also rely on a voter that has died a moment before. Its leader cannot know that.
+        let core = &cx.healing().core;
+        let lacks_quorum = |node: &NodeId| is_left_behind(cx, *node) || !holds_quorum(&self.members_of(cx, *node), core);
+        if is_overdue && core.iter().any(lacks_quorum) && cx.core_or_end(self).is_none() {
             return Standing { verdict: Ok(()), unmet: None, is_overdue };
         }
         let unmet = is_overdue.then(|| facts.first_unmet()).flatten();
