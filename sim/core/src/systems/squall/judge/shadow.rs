@@ -229,7 +229,8 @@ impl ShadowLog {
                 // The window may end inside a frame that is complete on the disk.
                 Step::Incomplete { .. } if at > 0 => return Some(0),
                 Step::Incomplete { needed } if !rest.is_empty() => return usize::try_from(needed).ok(),
-                Step::Damaged(frame) if !self.earlier.is_empty() => {
+                // A frame without its stamps is torn, and was never promised.
+                Step::Damaged(frame) if frame.written && !self.earlier.is_empty() => {
                     reader.skip(&frame);
                     for record in frame.records {
                         self.take_record(record, report);
