@@ -61,12 +61,23 @@ struct NodeSlips<M> {
     is_edited: bool,
     /// True if a fault may keep it from reading its identity files.
     may_forget: bool,
+    /// True if a clone has run in its place. Greetings of either folder may still be on their way.
+    was_cloned: bool,
 }
 
 impl<M> Default for NodeSlips<M> {
     fn default() -> Self {
         let (backups, waiting) = Default::default();
-        Self { backups, waiting, original: None, lost_batch: 0, missed: 0, is_edited: false, may_forget: false }
+        Self {
+            backups,
+            waiting,
+            original: None,
+            lost_batch: 0,
+            missed: 0,
+            is_edited: false,
+            may_forget: false,
+            was_cloned: false,
+        }
     }
 }
 
@@ -162,6 +173,10 @@ impl<S: Subject> EngineHooks<S> {
         let hides_files = matches!(fault, DiskFault::Misdirect { .. } | DiskFault::Rot { .. })
             || matches!(fault, DiskFault::Errors { on, .. } if on.read);
         if hides_files && cx.node_ids().any(|other| other != node && self.has_slipped(cx, other)) {
+            return false;
+        }
+        // A node with a new folder may hear the wrong one of two clones first, and then refuses the other one for ever.
+        if *fault == DiskFault::Wipe && self.slips.nodes.iter().any(|(other, slips)| *other != node.0 && slips.was_cloned) {
             return false;
         }
         let slips = self.slips.of(node);
@@ -296,7 +311,9 @@ impl<S: Subject> EngineHooks<S> {
         // A node that has forgotten the member accepts the clone, and then refuses the original for ever.
         let may_mislead = !is_free && self.slips.nodes.iter().any(|(other, slips)| *other != node.0 && slips.may_forget);
         let is_allowed = backup.map(|backup| !may_mislead && self.impose(cx, node, backup, is_free));
-        self.slips.of(node).original = (is_allowed != Some(false)).then_some((fault, original));
+        let slips = self.slips.of(node);
+        slips.original = (is_allowed != Some(false)).then_some((fault, original));
+        slips.was_cloned |= slips.original.is_some();
         is_allowed
     }
 
