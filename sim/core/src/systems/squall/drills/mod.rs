@@ -159,8 +159,10 @@ fn interrupt_starts(mut disk: DiskCopy, key: u64) -> Result<(), String> {
     let found = disk.start().map_err(|error| format!("a start refuses the log: {error}"))?;
     let snapshots = |recovered: &Recovered| BTreeSet::from_iter(recovered.snapshots.clone());
     same("the snapshots", snapshots(&found), snapshots(&expected))?;
-    let facts = |recovered: &Recovered| (recovered.hard_state, recovered.log.last(), recovered.log.is_damaged());
-    same("term and vote, the last entry and whether there is damage", facts(&found), facts(&expected))
+    // A frame and its backup may have rot in different sectors. A torn write of one over the other can then heal the frame.
+    let has_new_damage = |recovered: &Recovered| recovered.log.is_damaged() && !expected.log.is_damaged();
+    let facts = |recovered: &Recovered| (recovered.hard_state, recovered.log.last(), has_new_damage(recovered));
+    same("term and vote, the last entry and whether there is new damage", facts(&found), facts(&expected))
 }
 
 /// Compares two values.
