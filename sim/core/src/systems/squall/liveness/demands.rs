@@ -101,6 +101,11 @@ impl<S: Subject> EngineHooks<S> {
     fn tell_clients_of_leader(&self, cx: &mut Context<'_, S>) {
         let Some(leader) = self.tenure.map(|tenure| NodeId(tenure.leader)) else { return };
         let members = self.members_of(cx, leader);
+        // A node that is left behind never learns the outcome of a command that it forwards, so clients ask the others.
+        if cx.plan.engine.forward_proposals {
+            let can_answer = |node: &NodeId| *node == leader || !is_left_behind(cx, *node);
+            cx.clients.asked = cx.clients.asked.iter().copied().filter(can_answer).collect();
+        }
         // The followers of an older leader may send their readers to it.
         let takes_reads = cx.plan.engine.follower_reads && self.may_run_older_release(cx.plan, leader);
         if !cx.clients.asked.iter().any(|node| *node == leader || members.contains(*node) && !takes_reads) {
@@ -114,16 +119,13 @@ impl<S: Subject> EngineHooks<S> {
         let faults_stay = cx.faults().any_in_force() || cx.node_ids().any(|node| cx.is_damaged(self, node));
         let reign_ns = self.tenure.map_or(0, |tenure| cx.now_ns() - tenure.since_ns);
         let owed = cx.judge.checks.obligations.owed(|node| self.orders_that_may_wait(cx, NodeId(node)));
-        // A node that is left behind never learns the outcome of a command that it forwards, and its client stays with it.
-        let may_be_stuck = cx.plan.engine.forward_proposals && cx.healing().core.iter().any(|node| is_left_behind(cx, *node));
-        let clients = cx.clients.iter().filter(|_| !may_be_stuck);
         EndOfRun {
             leader: self.tenure.map(|tenure| tenure.leader),
             reign_ns: faults_stay.then_some(reign_ns),
             reign_election_timeouts: if faults_stay { TENURE } else { 0 },
             outside: cx.node_ids().filter(|node| !cx.healing().core.contains(node)).map(|node| node.0).collect(),
             committed_since_heal: commit_index(cx) > cx.healing().progress,
-            unanswered: clients.filter_map(|client| Some((client.id(), client.unanswered()?.0))).collect(),
+            unanswered: cx.clients.iter().filter_map(|client| Some((client.id(), client.unanswered()?.0))).collect(),
             owed: owed.filter(|(node, _)| cx.healing().core.contains(&NodeId(*node))).collect(),
             replicas: self.replicas(cx),
             elapsed_ns: cx.now_ns().saturating_sub(cx.healing().at_ns),
