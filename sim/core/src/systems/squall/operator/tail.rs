@@ -3,7 +3,7 @@
 //! Not here: whether a cluster promises to survive that ([`super::slips`]).
 
 use squall_raft::process::DiskOp;
-use squall_raft::store::format::SegmentId;
+use squall_raft::store::format::{FileHeader, SECTOR_BYTES, SegmentId};
 use squall_raft::store::reader::{Frame, Record};
 use squall_raft::types::LogId;
 
@@ -15,6 +15,8 @@ pub(crate) struct Tail {
     segment: SegmentId,
     frame: Frame,
     is_newest: bool,
+    /// The number of the last batch that a start has saved beside the log. That start may have torn the log's own copy.
+    saved: u64,
 }
 
 impl Tail {
@@ -23,18 +25,19 @@ impl Tail {
         segments(disk).into_iter().rev().enumerate().find_map(|(later_segments, (segment, content))| {
             let mut last = None;
             each_frame(content, |frame| last = Some(frame));
-            Some(Self { segment, frame: last?, is_newest: later_segments == 0 })
+            Some(Self { segment, frame: last?, is_newest: later_segments == 0, saved: last_saved(disk) })
         })
     }
 
-    /// Its number. The first batch of a log has the number 1.
-    pub const fn number(&self) -> u64 {
-        self.frame.header.sequence
+    /// The number of batches that a start finds.
+    pub fn number(&self) -> u64 {
+        self.frame.header.sequence.max(self.saved)
     }
 
     /// True if the log has written nothing behind it. The header of a later segment would vouch for it.
     pub fn is_last_write(&self) -> bool {
-        self.is_newest && !self.frame.records.iter().any(|record| matches!(record, Record::Sealed { .. }))
+        let is_sealed = self.frame.records.iter().any(|record| matches!(record, Record::Sealed { .. }));
+        self.is_newest && !is_sealed && self.saved <= self.frame.header.sequence
     }
 
     /// Its last entry, unless it also has a term, a vote or a purge.
@@ -58,6 +61,18 @@ impl Tail {
         }
         Some(disk)
     }
+}
+
+/// The highest number of a batch in a backup file, or 0. Such a file is an unfinished segment with data behind its header.
+fn last_saved(disk: &Disk) -> u64 {
+    let saved =
+        disk.promised_files().filter(|(name, _)| SegmentId::parse_unfinished(name).is_some()).filter_map(|(_, content)| {
+            let (mut header, mut behind) = ([0; SECTOR_BYTES], [0]);
+            content.read(0, &mut header);
+            content.read(SECTOR_BYTES as u64, &mut behind);
+            FileHeader::decode(&header).ok().filter(|_| behind != [0])
+        });
+    saved.map(|header| header.sequence).max().unwrap_or_default()
 }
 
 /// The promised entries on a disk, as far as its segments have them. They are read here and not taken from the judge, because
