@@ -1,17 +1,26 @@
-//! The part of a boot between the log and the first step: restoring the state machine from the newest whole snapshot.
+//! The part of a boot between the log and the first step: restoring the state machine from the newest whole snapshot, and making the core.
 //!
 //! A damaged snapshot is skipped. An older one, or the beginning of the log, takes its place if the log still reaches it. A disk may
 //! fail once, or read from a wrong place, so a snapshot counts as damaged only if it is so each time.
 //! Not here: reading the log ([`crate::store::recovery`]), reading one snapshot ([`super::restore`]).
 
+use super::applying::Seat;
+use super::identity::Digests;
+use super::log_time::Written;
+use super::outbox::Outbox;
 use super::restore::{Restore, Restored};
-use super::{NodeConfig, UnderWay, Work};
-use crate::applier::StateMachine;
+use super::snapshots::Snapshots;
+use super::waiting::Waiting;
+use super::{EffectSink, Node, NodeConfig, NodePhase, Running, UnderWay, Work, arriving, persisted};
+use crate::applier::{Applier, StateMachine};
+use crate::core::{self, Core};
 use crate::entry::Payload;
+use crate::limit::Bound;
 use crate::log_view::{LogView, View};
-use crate::process::{DiskError, DiskReply, OpId};
+use crate::observation::Observation;
+use crate::process::{Boot, DiskError, DiskReply, Effect, Effects, OpId};
 use crate::store::{Output, Recovered, wal::Wal};
-use crate::types::{LogId, NodeId};
+use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 
 /// A snapshot is read so often before it counts as damaged.
 const ATTEMPTS: u32 = 3;
@@ -19,16 +28,16 @@ const ATTEMPTS: u32 = 3;
 /// A recovered log whose state machine is being restored.
 #[derive(Clone, Debug)]
 pub(super) struct Booting<S> {
-    pub recovered: Recovered,
+    recovered: Recovered,
     restore: Restore<S>,
     reading: OpId,
     attempts: u32,
     /// The snapshots that turned out to be damaged.
-    pub damaged: Vec<LogId>,
+    damaged: Vec<LogId>,
 }
 
 /// The next step of a boot.
-pub(super) enum Next<S> {
+enum Next<S> {
     /// Another read is under way.
     Reads(Box<Booting<S>>),
     /// The state machine is restored.
@@ -45,7 +54,7 @@ pub(super) fn fits(log: &LogView, last: LogId) -> bool {
 
 impl<S: StateMachine> Booting<S> {
     /// Begins with the newest snapshot that fits the log.
-    pub fn begin(recovered: Recovered, damaged: Vec<LogId>, store: &mut Wal, out: &mut impl Output) -> Next<S> {
+    fn begin(recovered: Recovered, damaged: Vec<LogId>, store: &mut Wal, out: &mut impl Output) -> Next<S> {
         let snapshots = recovered.snapshots.iter().map(|(last, _)| *last);
         let newest = snapshots.filter(|last| fits(&recovered.log, *last) && !damaged.contains(last)).max();
         let Some(last) = newest else { return Next::StartsEmpty(Box::new(recovered), damaged) };
@@ -67,7 +76,7 @@ impl<S: StateMachine> Booting<S> {
     }
 
     /// Takes the end of an operation.
-    pub fn disk_done(
+    fn disk_done(
         mut self: Box<Self>,
         config: &NodeConfig<S>,
         op: OpId,
@@ -98,8 +107,120 @@ impl<S: StateMachine> Booting<S> {
     }
 }
 
+impl<S: StateMachine> Node<S> {
+    /// Restores the state machine for a log that was read.
+    pub(super) fn restore(&mut self, now: LocalTime, recovered: Recovered, out: &mut Effects<Self>) {
+        let persisted = persisted::restore(&self.config, &recovered.log);
+        if let Some(restored) = persisted.filter(|(header, _)| !persisted::is_outdated(&self.config, header, &recovered)) {
+            return self.start_running(now, recovered, &[], Some(restored), out);
+        }
+        let next = Booting::begin(recovered, Vec::new(), &mut self.store, out);
+        self.boot_on(now, next, out);
+    }
+
+    /// Takes the end of an operation while a snapshot is being restored.
+    pub(super) fn restore_on(
+        &mut self,
+        now: LocalTime,
+        op: OpId,
+        result: &Result<DiskReply, DiskError>,
+        out: &mut Effects<Self>,
+    ) {
+        if let NodePhase::Restoring(booting) = std::mem::replace(&mut self.phase, NodePhase::Recovering) {
+            let next = booting.disk_done(&self.config, op, result, &mut self.store, out);
+            self.boot_on(now, next, out);
+        }
+    }
+
+    fn boot_on(&mut self, now: LocalTime, next: Next<S>, out: &mut Effects<Self>) {
+        let (recovered, damaged, restored) = match next {
+            Next::Reads(booting) => {
+                self.phase = NodePhase::Restoring(booting);
+                return;
+            }
+            Next::Starts(booting, restored) => (booting.recovered, booting.damaged, Some(restored)),
+            Next::StartsEmpty(recovered, damaged) => (*recovered, damaged, None),
+        };
+        damaged.iter().for_each(|last| out.observe(Observation::SnapshotDropped { last: *last }));
+        // An outdated database may still be the newest state that can be read.
+        let persisted = damaged.first().and_then(|_| persisted::restore(&self.config, &recovered.log));
+        let restored = restored.into_iter().chain(persisted).max_by_key(|(header, _)| header.last.index);
+        if restored.is_none()
+            && recovered.log.head().index > LogIndex(0)
+            && !may_get_another(&recovered, self.config.raft.me.node)
+        {
+            self.phase = NodePhase::Halted(None);
+            let reason = if self.config.machine.has_light_snapshots() {
+                "the head of the log was purged, and the state machine's own files are lost, damaged or older, or lack room"
+            } else {
+                "the head of the log was purged, and no whole snapshot covers it"
+            };
+            out.push(Effect::Halt { reason });
+            return;
+        }
+        self.start_running(now, recovered, &damaged, restored, out);
+    }
+
+    fn start_running(
+        &mut self,
+        now: LocalTime,
+        recovered: Recovered,
+        damaged: &[LogId],
+        restored: Option<Restored<S>>,
+        out: &mut Effects<Self>,
+    ) {
+        let Recovered { hard_state, mut log, torn_bytes, snapshots, snapshot_parts, published, .. } = recovered;
+        let is_lost = restored.is_none() && log.head().index > LogIndex(0);
+        // Nothing else has the state that is lost, and the next start may be able to read it.
+        let helps = |last: LogId| fits(&log, last) && (is_lost || !damaged.contains(&last));
+        let snapshots = snapshots.into_iter().partition(|(last, _)| helps(*last));
+        let (restored, applier) = restored.unzip();
+        let lost = published.filter(|_| is_lost);
+        let (last, hash) = match restored.as_ref().or(lost.as_deref()) {
+            // The snapshot is about to take the place of the whole log.
+            Some(header) if !log.holds(header.last) => (header.last, header.hash),
+            Some(header) => {
+                log.know_hash(header.last.index, header.hash);
+                (log.last(), log.hash_at(log.last().index).unwrap_or_default())
+            }
+            None => (log.last(), log.hash_at(log.last().index).unwrap_or_default()),
+        };
+        out.observe(Observation::Recovered { term: hard_state.term, vote: hard_state.vote, last, hash, torn_bytes });
+        let boot = Boot { now, ..self.boot };
+        let applier =
+            applier.map_or_else(|| Applier::new(self.config.machine.fresh(), &self.config.raft.limits), |applier| *applier);
+        let mut core = Core::new(self.config.raft.clone(), boot, core::Restored { hard_state, log });
+        self.identity.iter().for_each(|identity| core.sign_with(identity.tag()));
+        core.take_parts_ahead(arriving::room_bytes(&self.config.raft.limits));
+        core.probe_disks();
+        if self.config.machine.streams_snapshots() && self.config.machine.has_light_snapshots() {
+            self.store.try_room();
+        }
+        self.phase = NodePhase::Running(Box::new(Running {
+            core,
+            snapshots: Snapshots::new(&self.config, snapshots, snapshot_parts, applier.applied())
+                .without(damaged)
+                .in_proportion(self.is_proportional),
+            seat: Seat::new(applier),
+            outbox: Outbox::default(),
+            waiting: Waiting::default(),
+            written: Written::default(),
+            digests: Digests::new(self.ignores_digests),
+            bound: Bound::default(),
+            forwards_max: self.config.raft.limits.forwards_max as usize,
+        }));
+        if let Some(header) = restored {
+            self.take_over(now, None, &header, None, out);
+        } else if let (Some(header), NodePhase::Running(running)) = (lost, &mut self.phase) {
+            let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
+            core.lack_state(&header, &mut EffectSink { store: &mut self.store, outbox, waiting, snapshots, out });
+        }
+        self.keep_in_touch(now, out);
+    }
+}
+
 /// Returns whether another member may send the snapshot that the log names. A single member may have got company since.
-pub(super) fn may_get_another(recovered: &Recovered, me: NodeId) -> bool {
+fn may_get_another(recovered: &Recovered, me: NodeId) -> bool {
     let Some(lost) = &recovered.published else { return false };
     let mut later = recovered.log.iter().filter(|(id, _)| id.index > lost.last.index);
     lost.has_others(me) || later.any(|(_, payload)| matches!(payload, View::Ready(Payload::Configuration(_))))

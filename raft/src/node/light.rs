@@ -12,6 +12,7 @@
 //!
 //! Not here: the note that the database keeps ([`super::persisted`]), the files ([`super::snapshots`]).
 
+use super::sending::Wanted;
 use super::{EffectSink, Node, NodePhase, Running};
 use crate::applier::StateMachine;
 use crate::core::role::Role;
@@ -73,7 +74,7 @@ impl<S: StateMachine> Node<S> {
         for (to, sent) in Vec::from_iter(core.ignored_shipments()) {
             if sent.index < snapshots.schedule.latest() && snapshots.streams.withdraw(sent, now) {
                 core.offer_snapshot(core.log().id_at(snapshots.schedule.latest()).unwrap_or(sent));
-                snapshots.want(to, sent, 0);
+                snapshots.sending.want(Wanted { to, last: sent, offset: 0 });
             }
         }
         while let Some(to) = snapshots.take_wanted_in_vain(|node| !core.membership().is_witness(node)) {

@@ -27,6 +27,7 @@ pub mod request;
 mod reserve;
 mod restore;
 mod schedule;
+mod sending;
 mod shortage;
 mod snapshots;
 mod status;
@@ -50,7 +51,7 @@ use crate::message::Message;
 use crate::observation::Observation;
 use crate::process::{Boot, DiskError, DiskOp, DiskReply, Effect, Effects, Input, OpId, Process, RequestId};
 use crate::store::wal::Wal;
-use crate::store::{self, Options, Recovered, StoreEvent};
+use crate::store::{self, Options, StoreEvent};
 #[doc(inline)]
 pub use crate::store::{Fault, StoreError};
 use crate::types::{IoId, LocalTime, LogId, LogIndex, NodeId};
@@ -59,7 +60,7 @@ use self::applying::{Applied, Pace, Seat};
 pub use self::applying::{Job, duration_ns};
 #[doc(hidden)]
 pub use self::audit::Backlog;
-use self::booting::{Booting, Next, fits, may_get_another};
+use self::booting::Booting;
 #[doc(hidden)]
 pub use self::identity::remembered;
 use self::identity::{Digests, Identity, Opening};
@@ -68,7 +69,7 @@ use self::outbox::Outbox;
 use self::releases::Lacking;
 use self::request::{Refused, Reply, Request};
 use self::reserve::Room;
-use self::restore::Restored;
+use self::sending::Wanted;
 use self::snapshots::Snapshots;
 #[cfg(feature = "driver")]
 pub(crate) use self::stream::is_pause;
@@ -349,11 +350,7 @@ impl<S: StateMachine> Node<S> {
         }
         match &mut self.phase {
             NodePhase::Restoring(_) => {
-                let NodePhase::Restoring(booting) = std::mem::replace(&mut self.phase, NodePhase::Recovering) else {
-                    return false;
-                };
-                let next = booting.disk_done(&self.config, op, result, &mut self.store, out);
-                self.boot_on(now, next, out);
+                self.restore_on(now, op, result, out);
                 true
             }
             NodePhase::Running(running) => {
@@ -370,102 +367,6 @@ impl<S: StateMachine> Node<S> {
             }
             NodePhase::Recovering | NodePhase::Opening(_) | NodePhase::Refused | NodePhase::Halted(_) => false,
         }
-    }
-
-    /// Restores the state machine for a log that was read.
-    fn restore(&mut self, now: LocalTime, recovered: Recovered, out: &mut Effects<Self>) {
-        let persisted = persisted::restore(&self.config, &recovered.log);
-        if let Some(restored) = persisted.filter(|(header, _)| !persisted::is_outdated(&self.config, header, &recovered)) {
-            return self.start_running(now, recovered, &[], Some(restored), out);
-        }
-        let next = Booting::begin(recovered, Vec::new(), &mut self.store, out);
-        self.boot_on(now, next, out);
-    }
-
-    fn boot_on(&mut self, now: LocalTime, next: Next<S>, out: &mut Effects<Self>) {
-        let (recovered, damaged, restored) = match next {
-            Next::Reads(booting) => {
-                self.phase = NodePhase::Restoring(booting);
-                return;
-            }
-            Next::Starts(booting, restored) => (booting.recovered, booting.damaged, Some(restored)),
-            Next::StartsEmpty(recovered, damaged) => (*recovered, damaged, None),
-        };
-        damaged.iter().for_each(|last| out.observe(Observation::SnapshotDropped { last: *last }));
-        // An outdated database may still be the newest state that can be read.
-        let persisted = damaged.first().and_then(|_| persisted::restore(&self.config, &recovered.log));
-        let restored = restored.into_iter().chain(persisted).max_by_key(|(header, _)| header.last.index);
-        if restored.is_none()
-            && recovered.log.head().index > LogIndex(0)
-            && !may_get_another(&recovered, self.config.raft.me.node)
-        {
-            self.phase = NodePhase::Halted(None);
-            let reason = if self.config.machine.has_light_snapshots() {
-                "the head of the log was purged, and the state machine's own files are lost, damaged or older, or lack room"
-            } else {
-                "the head of the log was purged, and no whole snapshot covers it"
-            };
-            out.push(Effect::Halt { reason });
-            return;
-        }
-        self.start_running(now, recovered, &damaged, restored, out);
-    }
-
-    fn start_running(
-        &mut self,
-        now: LocalTime,
-        recovered: Recovered,
-        damaged: &[LogId],
-        restored: Option<Restored<S>>,
-        out: &mut Effects<Self>,
-    ) {
-        let Recovered { hard_state, mut log, torn_bytes, snapshots, snapshot_parts, published, .. } = recovered;
-        let is_lost = restored.is_none() && log.head().index > LogIndex(0);
-        // Nothing else has the state that is lost, and the next start may be able to read it.
-        let helps = |last: LogId| fits(&log, last) && (is_lost || !damaged.contains(&last));
-        let snapshots = snapshots.into_iter().partition(|(last, _)| helps(*last));
-        let (restored, applier) = restored.unzip();
-        let lost = published.filter(|_| is_lost);
-        let (last, hash) = match restored.as_ref().or(lost.as_deref()) {
-            // The snapshot is about to take the place of the whole log.
-            Some(header) if !log.holds(header.last) => (header.last, header.hash),
-            Some(header) => {
-                log.know_hash(header.last.index, header.hash);
-                (log.last(), log.hash_at(log.last().index).unwrap_or_default())
-            }
-            None => (log.last(), log.hash_at(log.last().index).unwrap_or_default()),
-        };
-        out.observe(Observation::Recovered { term: hard_state.term, vote: hard_state.vote, last, hash, torn_bytes });
-        let boot = Boot { now, ..self.boot };
-        let applier =
-            applier.map_or_else(|| Applier::new(self.config.machine.fresh(), &self.config.raft.limits), |applier| *applier);
-        let mut core = Core::new(self.config.raft.clone(), boot, core::Restored { hard_state, log });
-        self.identity.iter().for_each(|identity| core.sign_with(identity.tag()));
-        core.take_parts_ahead(arriving::room_bytes(&self.config.raft.limits));
-        core.probe_disks();
-        if self.config.machine.streams_snapshots() && self.config.machine.has_light_snapshots() {
-            self.store.try_room();
-        }
-        self.phase = NodePhase::Running(Box::new(Running {
-            core,
-            snapshots: Snapshots::new(&self.config, snapshots, snapshot_parts, applier.applied())
-                .without(damaged)
-                .in_proportion(self.is_proportional),
-            seat: Seat::new(applier),
-            outbox: Outbox::default(),
-            waiting: Waiting::default(),
-            written: Written::default(),
-            digests: Digests::new(self.ignores_digests),
-            bound: Bound::default(),
-            forwards_max: self.config.raft.limits.forwards_max as usize,
-        }));
-        if let Some(header) = restored {
-            self.take_over(now, None, &header, None, out);
-        } else if let (Some(header), NodePhase::Running(running)) = (lost, &mut self.phase) {
-            let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
-            core.lack_state(&header, &mut EffectSink { store: &mut self.store, outbox, waiting, snapshots, out });
-        }
-        self.keep_in_touch(now, out);
     }
 
     /// Runs one step of the core and everything that follows from it.
@@ -545,7 +446,7 @@ impl<S: StateMachine> core::Output for EffectSink<'_, S> {
             core::Effect::Fetch { id } => self.store.fetch(id),
             core::Effect::Purge { id, through } => self.store.publish(id, through, self.snapshots.newest()),
             core::Effect::Mend { entries } => self.store.mend(entries),
-            core::Effect::ReadPart { to, last, offset } => self.snapshots.want(to, last, offset),
+            core::Effect::ReadPart { to, last, offset } => self.snapshots.sending.want(Wanted { to, last, offset }),
             core::Effect::SnapshotDamaged { last } => self.snapshots.replace(last),
             core::Effect::SnapshotWanted { covering } => self.snapshots.want_file(covering),
             core::Effect::KeepPart { asked, part } => self.snapshots.receive(&asked, *part),

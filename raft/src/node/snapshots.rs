@@ -15,10 +15,7 @@
 //! snapshot is behind, and no commit waits for its log.
 //!
 //! Not here: when a follower needs one ([`crate::core::snapshots`]), the bytes ([`crate::store::snapshot`]).
-//! Read next: [`super::kept`], [`super::draft`], [`super::arriving`], [`super::restore`].
-
-use std::collections::VecDeque;
-use std::sync::Arc;
+//! Read next: [`super::kept`], [`super::draft`], [`super::arriving`], [`super::sending`], [`super::restore`].
 
 use bytes::Bytes;
 
@@ -29,6 +26,7 @@ use super::request::Reply;
 use super::reserve::{Reserve, Room};
 use super::restore::{Restore, Restored};
 use super::schedule::{Schedule, due_behind};
+use super::sending::{Reading, Sending, Wanted};
 use super::stream::{self, Streams};
 use super::turns::{PIECES_MAX, Turns};
 use super::{Node, NodeConfig, UnderWay, Work};
@@ -68,11 +66,7 @@ pub(super) struct Snapshots<S> {
     writing: Option<OpId>,
     /// True if that operation removes a file, and is no part of the draft.
     removes: bool,
-    /// Parts that followers need. The first one is being read.
-    wanted: VecDeque<(NodeId, LogId, u64)>,
-    reading: Option<OpId>,
-    /// The step of that read and the length of its snapshot, if that is a stream.
-    streaming: Option<(Arc<stream::Step>, u64)>,
+    pub sending: Sending,
     /// An answer to the leader, if nothing must be written before it.
     answer: Option<SnapshotInput>,
     /// The bytes that a leader may send without an answer.
@@ -141,9 +135,7 @@ impl<S: StateMachine> Snapshots<S> {
             turns: Turns::default(),
             writing: None,
             removes: false,
-            wanted: VecDeque::new(),
-            reading: None,
-            streaming: None,
+            sending: Sending::default(),
             answer: None,
             room_bytes: arriving::room_bytes(&config.raft.limits),
             reserve,
@@ -293,19 +285,6 @@ impl<S: StateMachine> Snapshots<S> {
         }
     }
 
-    /// Notes that a follower needs a part.
-    #[cold]
-    pub fn want(&mut self, to: NodeId, last: LogId, offset: u64) {
-        self.wanted.push_back((to, last, offset));
-    }
-
-    /// Takes out a part that a certain follower needs, unless it is being read.
-    pub fn take_wanted(&mut self, is_meant: impl Fn(NodeId) -> bool) -> Option<(NodeId, LogId, u64)> {
-        let being_read = usize::from(self.reading.is_some());
-        let place = self.wanted.iter().skip(being_read).position(|(to, ..)| is_meant(*to))?;
-        self.wanted.remove(being_read + place)
-    }
-
     /// Takes a part of the leader's snapshot. [`Self::take_answer`] has the answer if the leader shall go on.
     #[cold]
     pub fn receive(&mut self, asked: &Envelope, part: SnapshotPart) {
@@ -378,7 +357,7 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// Returns whether an operation is one of a snapshot.
     pub fn is_under_way(&self, op: OpId) -> bool {
-        self.writing == Some(op) || self.reading == Some(op) || self.pieces.contains(&op)
+        self.writing == Some(op) || self.sending.read_of(op).is_some() || self.pieces.contains(&op)
     }
 
     /// Starts the operations that are due.
@@ -395,18 +374,7 @@ impl<S: StateMachine> Snapshots<S> {
         {
             self.writing = Some(store.start_beside(as_written(what), out));
         }
-        if self.reading.is_none()
-            && let Some((_, last, offset)) = self.wanted.front()
-        {
-            let len = config.raft.limits.append_bytes_max;
-            self.streaming = self.streams.read(*last, *offset, len);
-            let read = if self.streaming.is_some() {
-                stream::pause()
-            } else {
-                DiskOp::Read { file: file_name(*last), offset: *offset, len }
-            };
-            self.reading = Some(store.start_beside(read, out));
-        }
+        self.sending.read_next(&mut self.streams, config.raft.limits.append_bytes_max, |read| store.start_beside(read, out));
     }
 
     /// Returns whether [`Self::work`] may have something to start.
@@ -414,7 +382,7 @@ impl<S: StateMachine> Snapshots<S> {
     pub fn has_work(&self) -> bool {
         self.draft.is_some()
             || !self.garbage.is_empty()
-            || !self.wanted.is_empty()
+            || !self.sending.is_empty()
             || self.answer.is_some()
             || !self.streams.is_empty()
             || self.reserve.is_wanted()
@@ -467,9 +435,8 @@ impl<S: StateMachine> Snapshots<S> {
         op: OpId,
         result: &Result<DiskReply, DiskError>,
     ) -> Option<Option<News<S>>> {
-        if self.reading == Some(op) {
-            self.reading = None;
-            return Some(self.read(result));
+        if let Some(reading) = self.sending.end_read(op) {
+            return Some(Some(self.read(reading, result)));
         }
         if let Some(at) = self.pieces.iter().position(|piece| *piece == op) {
             self.pieces.remove(at);
@@ -491,15 +458,15 @@ impl<S: StateMachine> Snapshots<S> {
         if arriving.written(config).is_ok() { None } else { Some(self.give_up_damaged()) }
     }
 
-    fn read(&mut self, result: &Result<DiskReply, DiskError>) -> Option<News<S>> {
-        let (to, last, offset) = self.wanted.pop_front()?;
-        if let Some((step, file_bytes)) = self.streaming.take() {
+    fn read(&mut self, reading: Reading, result: &Result<DiskReply, DiskError>) -> News<S> {
+        let Wanted { to, last, offset } = reading.part;
+        if let Some((step, file_bytes)) = reading.of_stream {
             let Some(bytes) = self.streams.take(&step) else {
                 self.streams.remove(last);
-                return Some(News::Unreadable(to, last));
+                return News::Unreadable(to, last);
             };
             let part = Some(Box::new(SnapshotPart { last, file_bytes, offset, bytes }));
-            return Some(News::Input(SnapshotInput::Read { to, part }));
+            return News::Input(SnapshotInput::Read { to, part });
         }
         let file_bytes = self.kept.undamaged().find(|(kept, _)| *kept == last).map(|(_, bytes)| bytes);
         let part = match (result, file_bytes) {
@@ -510,10 +477,10 @@ impl<S: StateMachine> Snapshots<S> {
             _ if self.kept.len_of(last).is_none() && self.kept.newest().is_some_and(|(newest, _)| newest > last) => None,
             _ => {
                 self.want_file(LogIndex(1)); // Another snapshot must take its place.
-                return Some(News::Unreadable(to, last));
+                return News::Unreadable(to, last);
             }
         };
-        Some(News::Input(SnapshotInput::Read { to, part }))
+        News::Input(SnapshotInput::Read { to, part })
     }
 
     fn written(&mut self, config: &NodeConfig<S>, result: &Result<DiskReply, DiskError>) -> Option<News<S>> {
@@ -630,7 +597,7 @@ impl<S: StateMachine> Snapshots<S> {
     pub fn audit_operations(&self) -> Result<(), String> {
         let is_due = self.draft.as_ref().is_some_and(|draft| !matches!(draft.step, Step::Write | Step::Persist));
         ensure!(self.is_writing() || !is_due, "found a snapshot whose next step has not begun");
-        ensure!(self.reading.is_some() != self.wanted.is_empty(), "found a part that is wanted or being read, and not both");
+        ensure!(!self.sending.is_due(), "found a part that is wanted, and none being read");
         ensure!(
             self.pieces.len() <= PIECES_MAX,
             "found {} writes of a snapshot, expected at most {PIECES_MAX}",
@@ -660,9 +627,9 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// The step of a stream that an operation stands for.
     #[cfg(feature = "driver")]
-    pub fn step_of(&self, op: OpId) -> Option<&Arc<stream::Step>> {
-        if self.reading == Some(op) {
-            Some(&self.streaming.as_ref()?.0)
+    pub fn step_of(&self, op: OpId) -> Option<&std::sync::Arc<stream::Step>> {
+        if let Some(reading) = self.sending.read_of(op) {
+            Some(&reading.of_stream.as_ref()?.0)
         } else {
             Some(self.streams.counting().filter(|_| self.writing == Some(op))?.2)
         }
@@ -730,13 +697,9 @@ impl<S: StateMachine> Snapshots<S> {
     /// Takes out a certain follower that needs a part of a snapshot that cannot be sent.
     pub fn take_wanted_in_vain(&mut self, is_meant: impl Fn(NodeId) -> bool) -> Option<NodeId> {
         let goes_on = |last, offset| offset > 0 && self.streams.ready().any(|(stream, _)| stream == last);
-        let being_read = usize::from(self.reading.is_some());
-        let place = self
-            .wanted
-            .iter()
-            .skip(being_read)
-            .position(|(to, last, offset)| is_meant(*to) && !self.can_send(*last) && !goes_on(*last, *offset))?;
-        self.wanted.remove(being_read + place).map(|(to, ..)| to)
+        let place =
+            self.sending.place_of(|part| is_meant(part.to) && !self.can_send(part.last) && !goes_on(part.last, part.offset))?;
+        self.sending.take(place).map(|part| part.to)
     }
 
     /// Removes the files that help nobody any more. Each stays for as many bytes of entries as it has, so that a backup can read it,

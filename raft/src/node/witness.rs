@@ -7,6 +7,7 @@
 use bytes::Bytes;
 
 use super::applying::header;
+use super::sending::Wanted;
 use super::{EffectSink, Node, NodePhase, Running};
 use crate::applier::snapshot::parts_for_witness;
 use crate::applier::{Applier, StateMachine};
@@ -54,7 +55,9 @@ impl<S: StateMachine> Node<S> {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
         // Each part may make the core ask for the next one.
-        while let Some((to, last, offset)) = snapshots.take_wanted(|node| core.membership().is_witness(node)) {
+        while let Some(place) = snapshots.sending.place_of(|part| core.membership().is_witness(part.to))
+            && let Some(Wanted { to, last, offset }) = snapshots.sending.take(place)
+        {
             let part = part_for_witness(&self.config.raft, core, to, last, offset).map(Box::new);
             let mut sink = EffectSink { store: &mut self.store, outbox, waiting, snapshots, out };
             core.handle(now, core::Input::Snapshot(SnapshotInput::Read { to, part }), &mut sink);
