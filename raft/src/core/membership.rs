@@ -51,6 +51,8 @@ pub(super) struct Members {
     goal: (LogIndex, LocalTime),
     /// True if the leader's change has appended a step. It can no longer be refused.
     has_stepped: bool,
+    /// The highest replication session of any removed member that this node has stopped feeding.
+    dismissed_session: u32,
     /// See [`Core::probe_disks`].
     pub(super) probes_disks: bool,
     pub(super) probe: Option<DiskProbe>,
@@ -74,6 +76,7 @@ impl Members {
             is_settled: false,
             goal: Default::default(),
             has_stepped: false,
+            dismissed_session: 0,
             probes_disks: false,
             probe: None,
         };
@@ -387,6 +390,7 @@ impl Core {
             !members.contains(*node) && (progress.matched >= since || !progress.heard_at.is_within_ns(span_ns, now))
         };
         for (node, progress) in leader.followers.extract_if(.., goes).collect::<Vec<_>>() {
+            self.members.dismissed_session = self.members.dismissed_session.max(progress.session);
             if progress.matched >= since {
                 let commit = self.commit.min(since);
                 self.send(node, progress.session, round, Body::Heartbeat { commit }, IoId::NOTHING, out);
@@ -436,6 +440,10 @@ impl Core {
                 let mut progress = Progress::new(last.next()).heard(now);
                 // It may have been a member before, and have got entries of this term.
                 progress.covered = last;
+                // If it gets no new incarnation, only the session shows that an answer is from that time.
+                if self.members.current.incarnation(node) == Incarnation(0) {
+                    progress.session = self.members.dismissed_session.wrapping_add(1);
+                }
                 leader.followers.insert(at, (node, progress));
             }
         }
