@@ -83,7 +83,7 @@ pub(super) fn each_frame(content: &Content, mut each: impl FnMut(Frame)) {
     });
 }
 
-fn each_found(content: &Content, mut each: impl FnMut(Found)) {
+pub(super) fn each_found(content: &Content, mut each: impl FnMut(Found)) {
     let mut walk = Walk::of(content.len());
     let mut bytes = Vec::new();
     while let Some((offset, len)) = walk.wants() {

@@ -4,10 +4,11 @@
 
 use squall_raft::process::DiskOp;
 use squall_raft::store::format::{FileHeader, SECTOR_BYTES, SegmentId};
+use squall_raft::store::inspect::Found;
 use squall_raft::store::reader::{Frame, Record};
-use squall_raft::types::LogId;
+use squall_raft::types::{LogId, LogIndex};
 
-use super::rot::{each_frame, segments};
+use super::rot::{each_found, each_frame, segments};
 use crate::disk::{Disk, Stamp};
 
 /// The last whole batch of a log.
@@ -15,6 +16,8 @@ pub(crate) struct Tail {
     segment: SegmentId,
     frame: Frame,
     is_newest: bool,
+    /// The last entry that the log has purged.
+    purged: LogIndex,
     /// The number of the last batch that a start has saved beside the log. That start may have torn the log's own copy.
     saved: u64,
 }
@@ -23,9 +26,20 @@ impl Tail {
     /// Finds it in the newest segment that has a batch.
     pub fn of(disk: &Disk) -> Option<Self> {
         segments(disk).into_iter().rev().enumerate().find_map(|(later_segments, (segment, content))| {
-            let mut last = None;
-            each_frame(content, |frame| last = Some(frame));
-            Some(Self { segment, frame: last?, is_newest: later_segments == 0, saved: last_saved(disk) })
+            let (mut last, mut purged) = (None, LogIndex(0));
+            each_found(content, |found| match found {
+                Found::Header(header) => purged = header.purged.index,
+                Found::Frame(frame) => {
+                    for record in &frame.records {
+                        if let Record::Purge { through } = record {
+                            purged = through.index;
+                        }
+                    }
+                    last = Some(frame);
+                }
+                Found::NoHeader(_) | Found::Bytes(_) => {}
+            });
+            Some(Self { segment, frame: last?, is_newest: later_segments == 0, purged, saved: last_saved(disk) })
         })
     }
 
@@ -40,12 +54,12 @@ impl Tail {
         self.is_newest && !is_sealed && self.saved <= self.frame.header.sequence
     }
 
-    /// Its last entry, unless it also has a term, a vote or a purge.
+    /// Its last entry, unless it also has a term, a vote or a purge. A truncation of all entries frees segments as a purge does.
     pub fn last_of_plain_entries(&self) -> Option<LogId> {
         let last = |last: Option<LogId>, record: &Record| match record {
             Record::Entry(entry) => Some(Some(entry.id)),
             Record::Intact(run) => Some(run.iter().last().map(|(id, _)| id)),
-            Record::Truncate { .. } => Some(last),
+            Record::Truncate { last: end } => (*end > self.purged).then_some(last),
             Record::HardState(_) | Record::Damaged(_) | Record::Purge { .. } | Record::Sealed { .. } => None,
         };
         self.frame.records.iter().try_fold(None, last)?
