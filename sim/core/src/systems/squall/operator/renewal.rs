@@ -34,8 +34,12 @@ impl<S: Subject> EngineHooks<S> {
     pub(crate) fn lose(&mut self, cx: &Context<'_, S>, node: u64) {
         if cx.with_disk(NodeId(node), Disk::is_wiped).unwrap_or(false) {
             // No message may reach it that was meant for what it was, so every configuration counts, committed or not.
-            let known = self.configurations(cx);
-            let last = known.iter().map(|members| members.incarnation(NodeId(node))).max().unwrap_or_default();
+            // One that has removed the node may still be truncated, and does not tell which incarnation the node had.
+            let id = NodeId(node);
+            let at_most = |members: &Configuration| {
+                if members.contains(id) { members.incarnation(id) } else { members.latest_incarnation() }
+            };
+            let last = self.configurations(cx).iter().map(at_most).max().unwrap_or_default();
             self.lost.insert(node, Renewal::Lost(last));
         }
     }
