@@ -394,12 +394,14 @@ impl Core {
             refuse(Refusal::Malformed, out);
             return;
         }
-        if matched.0 > 0 && !self.repairs(answer.from.node, matched) {
+        let repairs = self.repairs(answer.from.node, matched);
+        if matched.0 > 0 && !repairs {
             self.note_matched(answer, matched, out);
         }
         let Role::Leader(leader) = &mut self.role else {
             return;
         };
+        leader.progress_mut(answer.from.node).filter(|_| !repairs).into_iter().for_each(Progress::end_repair_if_over);
         #[cfg(feature = "mutants")]
         if self.config.bug == Some(crate::mutants::Mutant::L25)
             && let Some(progress) = leader.progress_mut(answer.from.node).filter(|progress| progress.session == answer.session)

@@ -326,6 +326,21 @@ mod tests {
     }
 
     #[test]
+    fn appends_follow_a_repair_that_is_over_but_replace_no_other_snapshot() {
+        let (mut needed, last) = (replicating(), LogId::new(1, 30));
+        let mut repair = needed.clone();
+        needed.feed_snapshot(last);
+        repair.begin_repair(last);
+        let mut unreadable = repair.clone();
+        unreadable.feed_snapshot(last);
+        let goes_on = [needed, repair, unreadable].map(|mut progress| {
+            progress.end_repair_if_over();
+            progress.snapshot().is_some()
+        });
+        assert_eq!(goes_on, [true, true, false]);
+    }
+
+    #[test]
     fn a_follower_is_stuck_if_it_answers_only_heartbeats_for_long() {
         let (mut progress, last) = (replicating(), LogId::new(1, 30));
         progress.feed_snapshot(last);

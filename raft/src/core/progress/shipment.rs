@@ -27,6 +27,8 @@ pub(super) struct Shipment {
     /// The number of answered heartbeats after which the parts under way count as lost. It doubles with each loss, because a part
     /// takes long on a slow link. For the same reason, it begins at twice the number that the part before has taken.
     patience: u32,
+    /// True if the follower has asked for a snapshot. The log may have all entries that it lacks.
+    is_repair: bool,
     /// The answers to heartbeats that may still come without a new request for this snapshot; 0 if the follower did not ask for it.
     asked_for: u32,
     /// The highest offset that the follower has reached.
@@ -53,6 +55,7 @@ impl Shipment {
             is_reading: false,
             heartbeats: 0,
             patience: PATIENCE.0,
+            is_repair: false,
             asked_for: 0,
             furthest: 0,
             losses: 0,
@@ -128,15 +131,16 @@ impl Progress {
 
     /// Begins to feed the follower a snapshot, in a new session.
     pub fn feed_snapshot(&mut self, last: LogId) {
+        let is_repair = matches!(self.mode, Mode::Snapshot(Shipment { is_repair: true, .. }));
         self.probe_behind(last.index);
         self.covered = self.covered.max(last.index);
-        (self.mode, self.lag) = (Mode::Snapshot(Shipment::new(last)), None);
+        (self.mode, self.lag) = (Mode::Snapshot(Shipment { is_repair, ..Shipment::new(last) }), None);
     }
 
     /// Begins to feed a snapshot to a follower that asks for it, because it has lost its state or a payload.
     pub(in crate::core) fn begin_repair(&mut self, last: LogId) {
         self.feed_snapshot(last);
-        self.mode = Mode::Snapshot(Shipment { asked_for: PATIENCE.0, ..Shipment::new(last) });
+        self.mode = Mode::Snapshot(Shipment { is_repair: true, asked_for: PATIENCE.0, ..Shipment::new(last) });
     }
 
     /// Notes that the follower still asks for the snapshot that repairs it.
@@ -153,6 +157,14 @@ impl Progress {
         let Mode::Snapshot(Shipment { asked_for: asked_for @ 1.., .. }) = &mut self.mode else { return false };
         *asked_for -= 1;
         true
+    }
+
+    /// Goes back to appends if a repair is over. The follower's answers do not end it if its log ends before the snapshot.
+    #[inline]
+    pub(in crate::core) fn end_repair_if_over(&mut self) {
+        if let Mode::Snapshot(Shipment { last, is_repair: true, asked_for: 0, .. }) = self.mode {
+            self.probe_behind(last.index);
+        }
     }
 
     /// Returns whether the follower has got no further with a snapshot for long.
