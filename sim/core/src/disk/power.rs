@@ -158,6 +158,7 @@ impl Failing<'_> {
         self.has_gap = false;
         // The loss of a misdirected write shows only if data lies behind it, so the other edits are settled first.
         let (astray, others): (Vec<_>, Vec<_>) = edits.into_iter().partition(|edit| matches!(edit.hold, Hold::Astray { .. }));
+        let (synced_end, torn_before) = (if astray.is_empty() { 0 } else { file.media.data_len() }, self.loss.writes_torn());
         // A lying device keeps accepted writes in its own cache and writes them to the medium in order. A drawn prefix of
         // them survives. The rest leaves no trace.
         let lies: Vec<Stamp> = others.iter().filter(|edit| edit.is_broken_lie()).map(|edit| edit.stamp).collect();
@@ -170,8 +171,10 @@ impl Failing<'_> {
                 self.edit(file, &edit);
             }
         }
+        // Data that a torn write has left proves nothing, because it may be the rest of the misdirected one.
+        let whole_end = if self.loss.writes_torn() > torn_before { synced_end } else { u64::MAX };
         for edit in astray {
-            self.astray(file, &edit);
+            self.astray(file, &edit, whole_end);
         }
         file.len = file.media.len();
         let broken = std::mem::take(&mut self.broken);
@@ -212,11 +215,11 @@ impl Failing<'_> {
     }
 
     /// Settles a misdirected write, which is missing at its proper place. A log notices this only if data lies behind
-    /// that place. Otherwise the log seems to end there.
-    fn astray(&mut self, file: &mut File, edit: &Pending<Edit>) {
+    /// that place. Otherwise the log seems to end there. Only data before `whole_end` counts.
+    fn astray(&mut self, file: &mut File, edit: &Pending<Edit>, whole_end: u64) {
         let Edit::Write { offset, bytes } = &edit.what else { return };
         let Hold::Astray { outside_atlas } = edit.hold else { return };
-        let is_last = file.media.data_len() <= offset + bytes.len() as u64;
+        let is_last = file.media.data_len().min(whole_end) <= offset + bytes.len() as u64;
         let spared = edit.promised && is_last && !outside_atlas;
         if spared {
             // A later write may lie over this one, so the promised image has the right bytes.

@@ -301,6 +301,25 @@ fn what_goes_astray_lies_elsewhere_and_is_missed_when_the_power_fails() {
 }
 
 #[test]
+fn a_torn_write_does_not_show_that_the_one_before_it_went_astray() {
+    let mut torn = 0;
+    for seed in 0..50 {
+        let mut device = with_file(seed);
+        for n in 0..20 {
+            ok(&mut device, write_sync(n * 512, 1, 512));
+        }
+        device.inflict(7, DiskFault::Misdirect { reads: 0, writes: 1, outside_atlas: false });
+        ok(&mut device, write_sync(20 * 512, 2, 512));
+        ok(&mut device, write(21 * 512, 3, 1024));
+        if device.lose_power().writes_torn() > 0 {
+            torn += 1;
+            assert_eq!(read(&mut device)[20 * 512], 2, "seed {seed}");
+        }
+    }
+    assert!(torn > 0);
+}
+
+#[test]
 fn a_wiped_disk_is_empty_and_remembers_what_it_promised() {
     let mut device = with_file(1);
     ok(&mut device, write_sync(0, 1, 512));
