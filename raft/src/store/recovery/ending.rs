@@ -226,8 +226,8 @@ impl Recovery {
 
     /// Names the snapshots anew whose names may not be durable. A sync of the folder must follow.
     ///
-    /// The name of the snapshot that the log names is durable, and older ones can be spared. After a crash between the two
-    /// renames, the next boot does the second one.
+    /// The name of the snapshot that the log names is durable, unless a database had that state first. Older ones can be
+    /// spared. After a crash between the two renames, the next boot does the second one.
     fn renew_snapshots(&self) -> impl Iterator<Item = DiskOp> {
         let certain = self.replay.published.as_ref().map(|(_, header)| header.last);
         let all = self.folder.snapshots.iter().map(|(last, _)| *last);

@@ -154,7 +154,10 @@ impl<S: Subject> EngineHooks<S> {
     /// Judges what must hold at the instant of an event.
     fn audit_moment(&self, cx: &mut Context<'_, S>, node: NodeId, observation: Observation) {
         if let Observation::Recovered { .. } = observation {
-            let restored = cx.with_process(node, |process| Some(file_name(process.core()?.snapshot()))).flatten();
+            // A database that is ahead of the log replaces it, and gets a file only later. The node does not rely on that file.
+            let relies_on_file = |core: &&Core| !cx.plan.engine.database || core.log().head() != core.snapshot();
+            let file_of = |process: &Node<S::Machine>| Some(file_name(process.core().filter(relies_on_file)?.snapshot()));
+            let restored = cx.with_process(node, file_of).flatten();
             audit_synced(cx, node, |file| matches!(Owner::of(file), Owner::Segment(_)) || restored.as_ref() == Some(file));
             let damage =
                 |process: &Node<S::Machine>| process.core().map(|core| (lost_entries(core), core.log().has_lost_members()));
