@@ -65,7 +65,7 @@ pub(super) struct Followed {
 }
 
 /// A place in another server's log.
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Cursor {
     pub offset: u64,
     /// The tag of the record before that offset. A log with another one there was replaced.
@@ -173,9 +173,16 @@ impl Ledger {
         Ok(offsets)
     }
 
-    /// Copies a batch of a source durably, and returns the cursor behind it. A server that has left meanwhile adds nothing.
-    pub fn copy(&mut self, name: &str, Batch { from, records, log, .. }: &Batch) -> Result<Cursor, LogError> {
+    /// Durably copies the batch with which a source has answered the cursor `asked`. Returns the cursor to ask with next.
+    /// A server that has left meanwhile adds nothing.
+    pub fn copy(&mut self, name: &str, asked: Cursor, Batch { from, records, log, .. }: &Batch) -> Result<Cursor, LogError> {
         let Some(mut source) = self.note.sources.get(name).cloned() else { return Ok(Cursor::default()) };
+        // The work of an aborted task is still done. So its batch may come after `leave` and `join` have reset the cursor, and
+        // all records before the batch would count as missed.
+        if asked != source.cursor {
+            return Ok(source.cursor);
+        }
+
         // A log from a backup has the same identity, and begins with a known record.
         let went_back = *from < source.cursor.offset && records.first().is_none_or(|(tag, _)| !self.note.seen.contains(*tag));
         if went_back || source.log.zip(*log).is_some_and(|(before, now)| before != now) {

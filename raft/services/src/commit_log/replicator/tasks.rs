@@ -130,7 +130,7 @@ impl<E: Env> Shared<E> {
             send(env, &mut connection, &Pull { name: name.to_owned(), cursor }).await?;
             let batch = receive::<Result<Batch, String>, E>(env, &mut connection, record_limit + 2 * BATCH_BYTES).await??;
             let (source, end) = (name.to_owned(), batch.end);
-            cursor = self.with(move |ledger| ledger.copy(&source, &batch)).await.map_err(|error| error.to_string())?;
+            cursor = self.with(move |ledger| ledger.copy(&source, cursor, &batch)).await.map_err(|error| error.to_string())?;
             self.note(name, Ok(end.saturating_sub(cursor.offset)));
             backoff.reset();
         }
