@@ -151,6 +151,8 @@ mod tests {
     use super::*;
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         #[test]
         fn equals_a_plain_vector(steps in proptest::collection::vec((0u8..6, 0usize..400), 1..60)) {
             let (mut shared, mut plain) = (SharedVec::default(), Vec::new());

@@ -170,6 +170,8 @@ mod tests {
     use super::*;
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         #[test]
         fn a_shared_vector_equals_a_plain_one(steps in proptest::collection::vec((0u8..3, 0usize..200), 1..60)) {
             let (mut shared, mut plain) = (SharedVec::default(), Vec::new());

@@ -91,6 +91,8 @@ fn mutated(text: &str, changes: &[(u8, u16, u16, u8)]) -> Vec<u8> {
 }
 
 proptest! {
+    #![proptest_config(squall_effort::cases(256))]
+
     #[test]
     fn bytes_never_panic(bytes in vec(any::<u8>(), 0..200)) {
         read_all_ways(&bytes);

@@ -55,6 +55,8 @@ fn some_bytes() -> impl Strategy<Value = Option<Bytes>> {
 }
 
 proptest! {
+    #![proptest_config(squall_effort::cases(256))]
+
     #[test]
     fn registers(calls in any_of(
         (any_bytes(), some_bytes()).prop_map(|(key, value)| register::Input {

@@ -90,7 +90,7 @@ fn fitting(last: &mut [u64; 3], node: u64, term: u64) -> Observation {
 
 proptest! {
     // Each alternative that is drawn seeds a generator of its own. With ChaCha that takes most of the time.
-    #![proptest_config(ProptestConfig { cases: 512, rng_algorithm: RngAlgorithm::XorShift, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { rng_algorithm: RngAlgorithm::XorShift, ..squall_effort::cases(512) })]
 
     #[test]
     fn nothing_panics_and_the_last_evidence_is_the_event(

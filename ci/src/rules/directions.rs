@@ -51,6 +51,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("ci/etcd", &["squall-raft", "squall-services"]),
     // Likewise. It has the services as programs.
     ("ci/programs", &["squall-raft", "squall-services"]),
+    // Likewise. The tests of all crates use it.
+    ("ci/effort", &[]),
     // Likewise. It judges mutants of the engine.
     ("ci/storm", &["squall-sim"]),
     // Likewise. It runs the engine beside its last release.
@@ -61,6 +63,9 @@ const ALLOWED: &[(&str, &[&str])] = &[
 ];
 
 const BELOW_CORE: &[&str] = &["squall-raft", "squall-checkers", "squall-entropy", "squall-language"];
+
+/// The seeds and the effort of tests. It depends on none of our crates, so the tests of each one may use it.
+const EFFORT: &str = "squall-effort";
 
 /// Simulators that override libc in every binary that links them.
 const ONLY_IN_SIM: &[&str] = &["madsim", "madsim-tokio", "turmoil"];
@@ -79,7 +84,8 @@ pub fn depends_on_allowed_crates(file: &File) -> Vec<Finding> {
     };
     let forbidden = manifest.dependencies().into_iter().filter(|dependency| {
         let ours = dependency.package.starts_with("squall") || dependency.path.is_some();
-        (ours && !allowed.contains(&dependency.package.as_str())) || bound_to_sim(folder, &dependency.package)
+        let is_for_tests = dependency.package == EFFORT && dependency.table.ends_with("dev-dependencies");
+        (ours && !is_for_tests && !allowed.contains(&dependency.package.as_str())) || bound_to_sim(folder, &dependency.package)
     });
     let found = |dependency: &crate::manifest::Dependency| format!("`{}` in [{}]", dependency.package, dependency.table);
     forbidden.map(|dependency| Finding::new(&file.path, dependency.line, found(&dependency), expected(folder, allowed))).collect()
@@ -95,7 +101,7 @@ pub fn uses_allowed_crates(file: &File) -> Vec<Finding> {
     let forbidden = tokens.iter().enumerate().filter(|(at, token)| {
         let package = token.text.replace('_', "-");
         let is_path = tokens.get(at + 1).is_some_and(|next| next.text == ":" || next.text == ";");
-        let ours = package.starts_with("squall-") && package != own && !allowed.contains(&package.as_str());
+        let ours = package.starts_with("squall-") && package != own && package != EFFORT && !allowed.contains(&package.as_str());
         token.kind == Kind::Word && is_path && (ours || bound_to_sim(folder, &package))
     });
     let finding = |token: &crate::tokens::Token| {

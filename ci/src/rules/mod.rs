@@ -39,6 +39,7 @@ const FILE_RULES: &[FileRule] = &[
     sources::opens_with_doc,
     sources::is_short,
     sources::runs_its_tests,
+    sources::seeds_its_property_tests,
     sources::is_finished,
     sources::selects_in_order,
     determinism::is_deterministic,

@@ -49,7 +49,7 @@ pub fn runs_its_tests(file: &File) -> Vec<Finding> {
         return Vec::new();
     }
     let tokens = file.tokens().unwrap_or_default();
-    let expected = "a test that runs and asserts; one for the night looks at SQUALL_NIGHTLY";
+    let expected = "a test that runs and asserts; a long one takes its size from `squall_effort`";
     let mut findings = Vec::new();
     for start in find(tokens, "# [") {
         let attribute = &tokens[start..=closing(tokens, start + 1)];
@@ -74,6 +74,22 @@ fn ignored_examples(file: &File) -> Vec<Finding> {
     });
     let expected = "an example that runs, or ```text";
     fences.map(|(line, bad)| Finding::new(&file.path, line, format!("```{bad}"), expected)).collect()
+}
+
+/// Checks that each property test takes its seed from `squall_effort`. Otherwise it would draw one at a desk, too.
+#[must_use]
+pub fn seeds_its_property_tests(file: &File) -> Vec<Finding> {
+    if !file.has_extension("rs") {
+        return Vec::new();
+    }
+    let tokens = file.tokens().unwrap_or_default();
+    let is_seeded = |part| !find(part, "squall_effort : : cases").is_empty();
+
+    let blocks = find(tokens, "proptest ! {").into_iter().filter(|at| !is_seeded(&tokens[*at..=closing(tokens, at + 2)]));
+    let runners = find(tokens, "TestRunner : : new").into_iter().filter(|_| !is_seeded(tokens));
+    let unseeded = blocks.chain(runners).chain(find(tokens, "TestRunner : : default"));
+    let expected = "a configuration from `squall_effort::cases`";
+    unseeded.map(|at| Finding::new(&file.path, tokens[at].line, "a property test with a random seed", expected)).collect()
 }
 
 /// Checks that no source contains a placeholder for missing code.

@@ -47,6 +47,17 @@ fn tests_run_and_assert() {
 }
 
 #[test]
+fn property_tests_take_their_seed_from_one_place() {
+    let rule = sources::seeds_its_property_tests;
+    let seeded = "proptest! {\n    #![proptest_config(squall_effort::cases(8))]\n}\n";
+    assert_eq!(lines(rule, CORE, seeded), NONE);
+    assert_eq!(lines(rule, CORE, &format!("{seeded}proptest! {{\n    fn f(x: u8) {{}}\n}}\n")), [4]);
+    assert_eq!(lines(rule, CORE, "fn f() {\n    TestRunner::new(Config::default());\n}\n"), [2]);
+    assert_eq!(lines(rule, CORE, "fn f() {\n    TestRunner::new(squall_effort::cases(8));\n}\n"), NONE);
+    assert_eq!(lines(rule, CORE, &format!("{seeded}fn f() {{\n    TestRunner::default();\n}}\n")), [5]);
+}
+
+#[test]
 fn nothing_is_left_for_later() {
     let bad = "fn f() {\n    todo!();\n    unimplemented! (\"x\");\n    std::dbg!(1);\n}\n";
     assert_eq!(lines(sources::is_finished, CORE, bad), [2, 3, 4]);

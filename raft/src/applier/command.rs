@@ -100,6 +100,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         #[test]
         fn round_trip(session: u64, sequence: u64, first_outstanding: u64, command: Vec<u8>) {
             let command = Command::Session { session: SessionId(session), sequence, first_outstanding, command: &command[..] };

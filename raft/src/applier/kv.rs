@@ -420,6 +420,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         #[test]
         fn operations_round_trip(operation in operation()) {
             prop_assert_eq!(Operation::decode(&operation.encode()), Some(operation));

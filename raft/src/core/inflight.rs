@@ -154,6 +154,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         #[test]
         fn it_equals_its_definition(
             steps in prop::collection::vec(step(), 0..60),

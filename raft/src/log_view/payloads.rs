@@ -135,6 +135,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         #[test]
         fn they_equal_a_plain_vector(steps in prop::collection::vec((0..7_u8, 0..200_usize), 1..40)) {
             let (mut payloads, mut plain) = (Payloads::default(), Vec::new());

@@ -347,6 +347,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         /// If a leader is lost on the way, the next one ends a joint step and goes no further.
         #[test]
         fn whoever_stays_a_member_is_one_all_the_way(from in members(), to in members()) {

@@ -173,6 +173,8 @@ fn limits() -> impl Strategy<Value = Limits> {
 }
 
 proptest! {
+    #![proptest_config(squall_effort::cases(256))]
+
     #[test]
     fn a_batch_equals_its_proposals_one_by_one(limits in limits(), steps in prop::collection::vec(step(), 1..20)) {
         let arm = |together| Cluster::led_by_the_first(limits).run(&steps, together);

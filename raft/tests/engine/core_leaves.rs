@@ -186,6 +186,8 @@ mod progress {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         #[test]
         fn equals_what_its_history_amounts_to(
             first in 1..20u64,
@@ -297,6 +299,8 @@ mod log_view {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         #[test]
         fn equals_a_plain_list(
             steps in prop::collection::vec(step(), 0..40),

@@ -276,6 +276,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         /// Compares the queue with a plain heap, for near and far events and for pauses that turn the wheel around.
         #[test]
         fn equals_a_heap(steps in prop::collection::vec((prop_oneof![0u64..4, 0u64..100_000_000, 0u64..3_000_000_000], 0u64..3, any::<bool>()), 1..400)) {

@@ -19,10 +19,10 @@ fn bundled() -> Vec<Source> {
     squall_sim::scenario::bundled().into_iter().filter(|source| !source.name.starts_with("handles/")).collect()
 }
 
-/// The scenarios whose runs are compared with runs in fresh processes: every seventh, and all ten times with `SQUALL_NIGHTLY=1`
-/// in the environment. What a process keeps from earlier runs hardly depends on the scenario.
+/// The scenarios whose runs are compared with runs in fresh processes: a sample, or all ten times at night.
+/// What a process keeps from earlier runs hardly depends on the scenario.
 fn compared() -> Vec<Source> {
-    let (times, step) = if std::env::var("SQUALL_NIGHTLY").is_ok_and(|value| value == "1") { (10, 1) } else { (1, 7) };
+    let (times, step) = if squall_effort::is_nightly() { (10, 1) } else { (1, squall_effort::pick(28, 7)) };
     (0..times).flat_map(|_| bundled().into_iter().step_by(step)).collect()
 }
 

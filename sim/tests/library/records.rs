@@ -176,7 +176,7 @@ fn edited(text: &str, edits: &[Edit]) -> String {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, max_shrink_iters: 400, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, max_shrink_iters: 400, ..squall_effort::cases(256) })]
 
     #[test]
     fn what_is_written_reads_back(record in record()) {

@@ -246,7 +246,7 @@ prop_compose! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..squall_effort::cases(256) })]
 
     #[test]
     fn what_is_written_reads_back(scenario in scenario()) {

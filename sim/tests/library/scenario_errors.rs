@@ -225,7 +225,7 @@ fn a_misspelt_name_gets_the_nearest_one() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..squall_effort::cases(256) })]
 
     #[test]
     fn no_text_panics(text in r#"(Scenario\()?[a-zA-Z0-9"'#!/*(){}\[\],:.\\ \n_äß-]{0,200}"#) {

@@ -295,7 +295,7 @@ fn names_are_unique_and_values_fit() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 60, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..squall_effort::cases(60) })]
 
     #[test]
     fn every_plan_is_valid_and_reads_back(which in any::<prop::sample::Index>(), seed: u64) {

@@ -1,7 +1,5 @@
-//! Every bundled scenario as a test of its own: 2 fixed seeds, whose [`activity`] is measured, and 3 random ones.
-//!
-//! `SQUALL_SEEDS=N` sets the number of random seeds. `SQUALL_SEED=B` runs exactly the seeds B to B+N-1. The base is drawn at
-//! each start and printed, so that every failure can be reproduced. With 20 seeds or more, a scenario must reach its marks.
+//! Every bundled scenario as a test of its own, with the seeds of `squall_effort`, and with fixed ones whose [`activity`] is
+//! measured. With 20 seeds or more, a scenario must reach its marks.
 
 mod activity;
 
@@ -19,65 +17,23 @@ use squall_sim::plan::Plan;
 use squall_sim::run::Options;
 use squall_sim::scenario::{self, Source};
 
-/// The seeds that always run. `SQUALL_NIGHTLY` runs more of them.
-const FIXED: Range<u64> = 100..102;
-const FIXED_NIGHTLY: Range<u64> = 100..106;
-
-/// The default number of random seeds.
-const RANDOM: u64 = 3;
+/// The seeds whose activity is measured. They are never drawn, because a few seeds of any scenario are quiet.
+fn measured_seeds() -> Range<u64> {
+    let count = if squall_effort::is_nightly() { 6 } else { squall_effort::pick(1, 2) };
+    100..100 + count
+}
 
 fn main() -> ExitCode {
     panics::keep_quiet();
     let arguments = Arguments::from_args();
-    let seeds = match seeds() {
-        Ok(seeds) => seeds,
-        Err(why) => {
-            eprintln!("{why}");
-            return ExitCode::from(2);
-        }
-    };
-    let trials = scenario::bundled().into_iter().map(|source| {
-        let seeds = seeds.clone();
-        Trial::test(source.name.clone(), move || run(&source, &seeds))
-    });
+    let trials = scenario::bundled().into_iter().map(|source| Trial::test(source.name.clone(), move || run(&source)));
     libtest_mimic::run(&arguments, trials.chain(activity::own_tests()).collect()).exit_code()
 }
 
-#[derive(Clone)]
-struct Seeds {
-    fixed: Range<u64>,
-    drawn: Vec<u64>,
-}
-
-fn seeds() -> Result<Seeds, String> {
-    let random = number("SQUALL_SEEDS")?.unwrap_or(RANDOM);
-    if let Some(base) = number("SQUALL_SEED")? {
-        println!("seeds {base} to {}", base.saturating_add(random).saturating_sub(1));
-        return Ok(Seeds { fixed: 0..0, drawn: (0..random).map(|i| base.wrapping_add(i)).collect() });
-    }
-    let base = drawn();
-    let fixed = if number("SQUALL_NIGHTLY")? == Some(1) { FIXED_NIGHTLY } else { FIXED };
-    println!("seeds {fixed:?} and {random} from base {base} (SQUALL_SEED={base} SQUALL_SEEDS={random} for the same)");
-    Ok(Seeds { fixed, drawn: (base..base + random).collect() })
-}
-
-fn number(variable: &str) -> Result<Option<u64>, String> {
-    match std::env::var(variable) {
-        Ok(text) => text.parse().map(Some).map_err(|_| format!("{variable}: found {text:?}, expected a number")),
-        Err(_) => Ok(None),
-    }
-}
-
-#[expect(clippy::disallowed_types, reason = "drawn before anything runs, and printed")]
-fn drawn() -> u64 {
-    use std::hash::{BuildHasher, Hasher};
-    std::hash::RandomState::new().build_hasher().finish() % 1_000_000_000_000
-}
-
-fn run(source: &Source, seeds: &Seeds) -> Result<(), Failed> {
+fn run(source: &Source) -> Result<(), Failed> {
     let named = Named { name: source.name.clone(), scenario: source.scenario()? };
-    let jobs: Vec<Job> =
-        seeds.drawn.iter().enumerate().map(|(i, seed)| Job { scenario: 0, seed: *seed, twice: i == 0 }).collect();
+    let seeds = squall_effort::seeds(1, 3);
+    let jobs: Vec<Job> = seeds.enumerate().map(|(i, seed)| Job { scenario: 0, seed, twice: i == 0 }).collect();
     let stop = AtomicBool::new(false);
     let sweep = Sweep { scenarios: std::slice::from_ref(&named), jobs: &jobs, workers: 1, how: How::default(), stop: &stop };
     let sums = Sums::new(sweep.scenarios).keeping_failures();
@@ -107,9 +63,7 @@ fn run(source: &Source, seeds: &Seeds) -> Result<(), Failed> {
     }
     // The faults of handles begin before any client is served, so their activity is not measured.
     if named.scenario.has_handles() {
-        return seeds
-            .fixed
-            .clone()
+        return measured_seeds()
             .take(1)
             .try_for_each(|seed| is_alike_unwatched(Plan::draw(&named.name, &named.scenario, seed)));
     }
@@ -117,8 +71,8 @@ fn run(source: &Source, seeds: &Seeds) -> Result<(), Failed> {
     if ["general", "idle", "long-faults"].contains(&named.name.as_str()) {
         return if tally.operations >= tally.runs { Ok(()) } else { Err("found less than one operation in each run".into()) };
     }
-    for seed in seeds.fixed.clone() {
-        let again = format!("cargo run --release -- run {} --seed {seed}", named.name);
+    for seed in measured_seeds() {
+        let again = format!("cargo run -- run {} --seed {seed}", named.name);
         let plan = Plan::draw(&named.name, &named.scenario, seed);
         let checked = std::panic::catch_unwind(|| activity::check(plan)).unwrap_or_else(|_| Err(panics::take()));
         checked.map_err(|why| format!("seed {seed}: {why}\n  again: {again}"))?;

@@ -128,6 +128,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         #[test]
         fn doubles_within_its_bounds(min_ns in any::<u64>(), max_ns in any::<u64>(), seed in any::<u64>(), shift in 0..64u32) {
             let (min_ns, max_ns) = (min_ns >> shift, max_ns >> (shift / 2));

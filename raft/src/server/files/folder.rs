@@ -378,6 +378,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         #[test]
         fn reads_what_it_wrote_and_nothing_else(boot in any::<u32>(), at in any::<prop::sample::Index>(), byte in any::<u8>()) {
             let written = text(BootNumber(boot)).into_bytes();

@@ -235,6 +235,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         /// Node 5 is down. The nodes share a few views, so that they often agree.
         #[test]
         fn founders_have_no_node_in_common(

@@ -199,6 +199,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         #[test]
         fn follows_the_model_and_never_sticks(
             threshold in 1..5u32,

@@ -285,7 +285,7 @@ fn arbitrary_bytes_cost_one_connection_at_most() {
         1 => (0..9_u8, prop::collection::vec(any::<u8>(), 0..60))
             .prop_map(|(kind, payload)| framed(Kind::of_number(kind).unwrap_or(Kind::Ping), &payload)),
     ];
-    let config = Config { cases: 48, failure_persistence: None, ..Config::default() };
+    let config = Config { failure_persistence: None, ..squall_effort::cases(48) };
     let result = TestRunner::new(config).run(&(whom, prop::collection::vec(piece, 0..6)), |(as_whom, pieces)| {
         let siege = &mut *siege.borrow_mut();
         runtime.block_on(async {

@@ -25,7 +25,7 @@ fn op() -> impl Strategy<Value = DiskOp> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 16, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..squall_effort::cases(16) })]
 
     #[test]
     fn a_folder_in_memory_answers_as_a_real_one(ops in prop::collection::vec(op(), 300)) {

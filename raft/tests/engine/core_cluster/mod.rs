@@ -307,7 +307,7 @@ fn try_schedules(setup: Setup, config: ProptestConfig) -> Result<Seen, String> {
 
 #[test]
 fn random_schedules_are_safe_and_heal() {
-    match try_schedules(Setup::default(), ProptestConfig::default()) {
+    match try_schedules(Setup::default(), squall_effort::cases(256)) {
         Err(failure) => panic!("{failure}"),
         Ok(Seen { elections, commits, truncations, reads }) => {
             assert!(elections > 0 && commits > 0, "{elections} elections, {commits} commits");
@@ -324,7 +324,7 @@ fn random_schedules_find_mutants() {
     use squall_raft::mutants::Mutant;
 
     for bug in [Mutant::E01, Mutant::E02, Mutant::E05, Mutant::E06, Mutant::E09, Mutant::L02, Mutant::R01, Mutant::Z01] {
-        let config = ProptestConfig { cases: 20_000, max_shrink_iters: 0, ..ProptestConfig::default() };
+        let config = ProptestConfig { max_shrink_iters: 0, ..squall_effort::cases(20_000) };
         let found = try_schedules(Setup { bug: Some(bug), ..Setup::default() }, config);
         assert!(found.is_err(), "{} was not found", bug.id());
     }

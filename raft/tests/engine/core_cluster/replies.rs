@@ -284,7 +284,7 @@ fn nth<T>(from: &[T], n: usize) -> Option<&T> {
 
 fn try_schedules(setup: Setup) -> Result<Seen, String> {
     let seen = RefCell::new(Seen::default());
-    let config = ProptestConfig { failure_persistence: None, ..ProptestConfig::default() };
+    let config = ProptestConfig { failure_persistence: None, ..squall_effort::cases(256) };
     let cases =
         (prop_oneof![1 => Just(2u64), 4 => Just(3), 1 => Just(5)], 1..5u32, 1..4u32, prop::collection::vec(a_move(), 1..250));
     let run = TestRunner::new(config).run(&cases, |(size, inflight_max, batch, moves)| {

@@ -546,7 +546,7 @@ const fn kind_after(reason: Refusal) -> Option<Refusal> {
 #[test]
 fn no_message_harms_a_core() {
     let seen = RefCell::new(Seen::default());
-    let config = ProptestConfig { failure_persistence: None, ..ProptestConfig::default() };
+    let config = ProptestConfig { failure_persistence: None, ..squall_effort::cases(256) };
     let elections = (any::<bool>(), any::<bool>(), 0..4u8).prop_map(|(pre_vote, check_quorum, priority)| Elections {
         pre_vote,
         check_quorum,

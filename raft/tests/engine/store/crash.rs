@@ -89,7 +89,7 @@ pub fn any_step() -> impl Strategy<Value = Do> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(384))]
+    #![proptest_config(squall_effort::cases(384))]
 
     #[test]
     fn what_is_durable_survives_crashes_at_every_operation(

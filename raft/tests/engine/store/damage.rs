@@ -309,6 +309,8 @@ fn a_long_log_is_read_in_pieces() {
 }
 
 proptest! {
+    #![proptest_config(squall_effort::cases(256))]
+
     #[test]
     fn any_damage_before_the_last_frame_is_noticed(
         edits in proptest::collection::vec((any::<proptest::sample::Index>(), any::<u8>(), 1..1_300_usize), 1..6),

@@ -106,7 +106,7 @@ fn the_model_notices_the_planted_recovery_that_only_syncs() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1_024))]
+    #![proptest_config(squall_effort::cases(1_024))]
 
     /// Each boot has a failing sync if it gets that far. It ends with a killed process or a power loss.
     #[test]

@@ -132,7 +132,7 @@ fn compare(files: &Files) -> Result<(), TestCaseError> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
+    #![proptest_config(squall_effort::cases(48))]
 
     #[test]
     fn a_dry_run_foretells_every_recovery(

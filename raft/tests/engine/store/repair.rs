@@ -305,7 +305,7 @@ fn a_plan_may_be_interrupted_anywhere() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(squall_effort::cases(64))]
 
     #[test]
     fn every_plan_leads_to_a_log_that_was(

@@ -39,7 +39,7 @@ fn a_core_is_led_by_bytes_alone() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 1_000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..squall_effort::cases(1_000) })]
 
     #[test]
     fn what_is_said_is_heard(said in vec(anything(), 0..6), part_bytes in 256..600u32) {

@@ -118,7 +118,7 @@ fn layouts() -> [Options; 8] {
 
 #[test]
 fn what_was_acknowledged_survives_every_power_loss() {
-    let mut draws = Draws::of_this_run("survives");
+    let mut draws = Draws(squall_effort::seed());
     let mut images = 0;
     for options in layouts() {
         let count = judge("survives", &PROGRAM, options, Lie::None, &mut draws).unwrap();
@@ -131,7 +131,7 @@ fn what_was_acknowledged_survives_every_power_loss() {
 
 #[test]
 fn what_a_random_program_was_told_survives_every_power_loss() {
-    let mut draws = Draws::of_this_run("random");
+    let mut draws = Draws(squall_effort::seed());
     let mut images = 0;
     for options in layouts() {
         let program = drawn(&mut draws);
@@ -144,7 +144,7 @@ fn what_a_random_program_was_told_survives_every_power_loss() {
 }
 
 fn objection(test: &str, lie: Lie) -> String {
-    judge(test, &PROGRAM, options(8_192, true), lie, &mut Draws::of_this_run(test)).expect_err("the disk lies")
+    judge(test, &PROGRAM, options(8_192, true), lie, &mut Draws(squall_effort::seed())).expect_err("the disk lies")
 }
 
 /// True if acknowledged data is lost, or the log holds remains that one torn write cannot leave.
@@ -167,7 +167,7 @@ fn a_folder_that_is_not_synced_is_noticed() {
 /// The next boot sees the batch in the page cache, and writes it again before it relies on it.
 #[test]
 fn a_batch_whose_sync_failed_may_stay() {
-    judge("not-taken-back", &PROGRAM, options(8_192, true), Lie::NothingTakenBack, &mut Draws::of_this_run("not-taken-back"))
+    judge("not-taken-back", &PROGRAM, options(8_192, true), Lie::NothingTakenBack, &mut Draws(squall_effort::seed()))
         .unwrap();
 }
 

@@ -441,6 +441,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         #[test]
         fn bytes_that_no_unsynced_write_touches_survive(offset in 0..2500u64, len in 1..2000usize, seed in any::<u64>()) {
             let (bytes, fate) = torn(offset, len, seed);

@@ -418,7 +418,7 @@ fn seen(device: &Device) -> BTreeMap<FileName, Vec<u8>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 400, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..squall_effort::cases(400) })]
 
     /// Under errors, lies and full devices, a sync that returns Ok promises everything that the process sees, except
     /// forgotten data. Apart from syncs, only a power loss changes the promised data. Inside the atlas it removes none.

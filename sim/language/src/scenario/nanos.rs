@@ -162,6 +162,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         #[test]
         fn what_is_printed_reads_back(ns: u64) {
             prop_assert_eq!(Nanos::parse(&Nanos(ns).to_string()), Some(Nanos(ns)));

@@ -479,6 +479,8 @@ Scenario( /* one: /* nested */ 1, */
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         #[test]
         fn any_text_is_cut_into_tokens_in_order(text in r#"[a-z0-9"'#!/*(){}\[\],:.\\ \nä-]{0,60}"#) {
             let scanned = Text::new(&text);

@@ -388,7 +388,7 @@ fn contents(disk: &mut impl Disk) -> Vec<(FileName, Answer)> {
 #[test]
 fn both_answer_alike_whatever_is_asked() {
     let mut real = real("random");
-    let config = ProptestConfig { cases: 256, failure_persistence: None, ..ProptestConfig::default() };
+    let config = ProptestConfig { failure_persistence: None, ..squall_effort::cases(256) };
     let mut runner = proptest::test_runner::TestRunner::new(config);
     let real = std::cell::RefCell::new(&mut real);
     let outcome = runner.run(&prop::collection::vec(op(), 1..40), |ops| {

@@ -20,6 +20,8 @@ fn changes() -> impl Strategy<Value = Vec<(u64, Change)>> {
 }
 
 proptest! {
+    #![proptest_config(squall_effort::cases(256))]
+
     #[test]
     fn time_never_runs_backwards(origin in 0..1u64 << 50, changes in changes(), spans in prop::collection::vec(0..1u64 << 40, 1..20)) {
         let mut clock = Clock::new(0, origin, 1_000_000);

@@ -106,7 +106,7 @@ fn promised(disk: &Disk) -> BTreeMap<FileName, Vec<u8>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 500, ..ProptestConfig::default() })]
+    #![proptest_config(squall_effort::cases(500))]
 
     #[test]
     fn agrees_with_the_model(ops in prop::collection::vec(op(), 1..40)) {

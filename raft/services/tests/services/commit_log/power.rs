@@ -76,7 +76,7 @@ fn content(disk: impl Disk) -> (u64, Vec<Bytes>) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(40))]
+    #![proptest_config(squall_effort::cases(40))]
 
     #[test]
     fn the_local_log_survives_a_power_loss_at_every_operation(steps in prop::collection::vec(step(), 1..25), seed: u64) {

@@ -38,7 +38,7 @@ fn encoded(objects: &Objects) -> Vec<u8> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..squall_effort::cases(48) })]
 
     #[test]
     fn pieces_keep_the_state_of_their_moment(commands in prop::collection::vec(command(), 120), moment in 0..120_usize) {

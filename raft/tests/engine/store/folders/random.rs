@@ -203,7 +203,7 @@ pub fn any_harm() -> impl Strategy<Value = Harm> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(96))]
+    #![proptest_config(squall_effort::cases(96))]
 
     #[test]
     fn any_harm_to_any_folder_is_reported_or_beyond_what_one_copy_shows(

@@ -128,6 +128,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(squall_effort::cases(256))]
+
         /// Compares the index with its definition: each fault counts alone, from its own start time.
         #[test]
         fn faults_are_due_as_if_each_counted_for_itself(

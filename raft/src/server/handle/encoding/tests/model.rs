@@ -99,7 +99,7 @@ fn means_the_same<T: DeserializeOwned + Debug>(bytes: &[u8]) {
 }
 
 proptest! {
-    #![proptest_config(Config { failure_persistence: None, ..Config::default() })]
+    #![proptest_config(Config { failure_persistence: None, ..squall_effort::cases(256) })]
 
     #[test]
     fn every_value_arrives(value in model()) {
