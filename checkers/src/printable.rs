@@ -1,4 +1,4 @@
-//! Escapes text from files and command lines, so that it can be shown to people.
+//! Text for people: it escapes text from files and command lines, and puts numbers before nouns.
 //!
 //! A name can contain anything: control sequences for a terminal, line breaks, invisible characters, or characters that
 //! change the direction of the text around them. Messages quote names, so all names pass through here.
@@ -27,6 +27,18 @@ pub fn printable(text: &str) -> Cow<'_, str> {
 /// ```
 pub fn printable_lines(text: &str) -> Cow<'_, str> {
     escaped(text, |character| matches!(character, '\n' | '\t') || is_printable(character))
+}
+
+/// A number with its noun, whose plural is regular.
+///
+/// ```
+/// use squall_checkers::printable::counted;
+///
+/// assert_eq!([0, 1, 2].map(|count: u64| counted(count, "fault")), ["0 faults", "1 fault", "2 faults"]);
+/// ```
+pub fn counted<N: std::fmt::Display + PartialEq + From<u8>>(count: N, noun: &str) -> String {
+    let ending = if count == N::from(1) { "" } else { "s" };
+    format!("{count} {noun}{ending}")
 }
 
 /// Returns whether a character is visible and does not affect the text around it.

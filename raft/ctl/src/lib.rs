@@ -17,6 +17,7 @@ macro_rules! println {
     ($($text:tt)*) => { $crate::terminal::out(format_args!("{}\n", format_args!($($text)*))) };
 }
 
+pub mod help;
 #[cfg(feature = "program")]
 pub mod program;
 pub mod shell;

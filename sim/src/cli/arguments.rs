@@ -12,7 +12,7 @@ use crate::campaign::crashpoints::Point;
 use crate::run::record::trace::Filter;
 
 const AFTER_HELP: &str = "\
-Example:
+Examples:
   squall run leader-crash --seeds 100
   squall replay leader-crash --seed 7 --from 2s --until 3s
 
@@ -27,7 +27,7 @@ Exit codes:
 
 /// Runs consensus clusters under simulated faults. One seed decides everything.
 #[derive(Debug, Parser)]
-#[command(name = "squall", version, arg_required_else_help = true, after_help = AFTER_HELP)]
+#[command(name = "squall", version, arg_required_else_help = true, max_term_width = 100, after_help = AFTER_HELP)]
 pub(super) struct Cli {
     #[command(subcommand)]
     pub command: Command,
@@ -37,39 +37,52 @@ pub(super) struct Cli {
 pub(super) enum Command {
     /// Run scenarios over seeds and judge every run.
     #[command(args = programs_help())]
+    #[command(after_help = "Examples:\n  squall run\n  squall run leader-crash my-storm.ron --seeds 100")]
     Run(Run),
     /// Explore scenarios until a budget is spent. Scenarios that still show something new run more often.
     #[command(args = programs_help())]
+    #[command(after_help = "Example:\n  squall hunt --time-limit 10m --state hunt.ron")]
     Hunt(super::hunt::Hunt),
     /// Run a recorded failure or one seed of a scenario again, and compare two such runs.
+    #[command(after_help = "Examples:
+  squall replay seeds/some-failure.ron --story
+  squall replay leader-crash --seed 7 --from 2s --until 3s")]
     Replay(Replay),
     /// Reduce a recorded failure to the few faults and operations that it needs.
+    #[command(after_help = "Example:\n  squall shrink seeds/some-failure.ron --time-limit 30s")]
     Shrink(super::shrink::Shrink),
     /// Draw a recorded failure as a page for a browser.
+    #[command(after_help = "Example:\n  squall report seeds/some-failure.ron --out failure.html")]
     Report(super::report::Report),
     /// Crash a node at each disk operation of a run, and again at each operation of the recovery.
     #[command(args = programs_help())]
+    #[command(after_help = "Example:\n  squall crashpoints disks/crash-points --every 10")]
     Crashpoints(Crashpoints),
     /// Judge recorded histories of clients. Exit 0 if each is linearizable, 10 if one is not, 14 if a limit was reached.
+    #[command(after_help = "Example:\n  squall check history.edn --model cas-register")]
     Check(Check),
     /// Find the first difference between two runs or traces (exit 1 if there is one).
+    #[command(after_help = "Example:\n  squall diff leader-crash@7 leader-crash@8")]
     Diff {
-        /// A trace file, a seed file, or NAME@SEED.
+        /// A trace file, a record, or NAME@SEED.
         a: String,
         /// Likewise.
         b: String,
     },
     /// Inspect or repair the write-ahead log of a server, or begin a new cluster with it.
+    #[command(after_help = "Example:\n  squall wal inspect /var/lib/counter")]
     Wal {
         #[command(subcommand)]
         command: squall_ctl::wal::Wal,
     },
     /// List, check or create scenario files.
+    #[command(after_help = "Example:\n  squall scenario new my-storm")]
     Scenario {
         #[command(subcommand)]
         command: Scenario,
     },
     /// Print a script that completes commands in a shell.
+    #[command(after_help = "Example:\n  squall completions bash")]
     Completions {
         /// The shell.
         shell: clap_complete::Shell,
@@ -79,6 +92,7 @@ pub(super) enum Command {
     Witness,
     /// List the mutants, or hunt one.
     #[cfg(feature = "mutants")]
+    #[command(after_help = "Example:\n  squall bugs list")]
     Bugs {
         #[command(subcommand)]
         command: Bugs,
@@ -89,7 +103,7 @@ pub(super) enum Command {
 pub(super) struct Run {
     /// Bundled names, files or folders; all scenarios if none is given.
     pub scenarios: Vec<String>,
-    /// The number of seeds of each scenario. The first one is drawn.
+    /// The number of seeds of each scenario. The first one is drawn, unless SQUALL_SEED sets it.
     #[arg(long, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     pub seeds: u64,
     /// Run only this seed of each scenario.
@@ -132,12 +146,12 @@ pub(super) struct Run {
 
 #[derive(Debug, Args)]
 pub(super) struct Replay {
-    /// A seed file, or a scenario.
+    /// A record, or a scenario.
     pub what: String,
     /// The seed of a scenario's run [default: drawn and printed].
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
-    /// The arena in which a scenario runs. A seed file runs in the arena of its record.
+    /// The arena in which a scenario runs. A record names its own.
     #[arg(long, value_parser = arenas())]
     pub arena: Option<ArenaKind>,
     /// Print the events that have led to the failure on standard output.
@@ -247,18 +261,21 @@ pub(super) struct Check {
 #[derive(Debug, Subcommand)]
 pub(super) enum Scenario {
     /// List the bundled scenarios, each with its first sentence.
+    #[command(after_help = "Example:\n  squall scenario list")]
     List {
         /// A JSON array on standard output.
         #[arg(long)]
         json: bool,
     },
     /// Check scenario files and give advice (exit 2 if one is wrong).
+    #[command(after_help = "Example:\n  squall scenario lint my-storm.ron")]
     Lint {
         /// Bundled names, files or folders.
         #[arg(required = true)]
         scenarios: Vec<String>,
     },
     /// Write a commented example into NAME.ron in this folder.
+    #[command(after_help = "Example:\n  squall scenario new my-storm --from seeds/some-failure.ron")]
     New {
         /// Its name.
         name: String,
@@ -272,8 +289,10 @@ pub(super) enum Scenario {
 #[derive(Debug, Subcommand)]
 pub(super) enum Bugs {
     /// List the mutants.
+    #[command(after_help = "Example:\n  squall bugs list")]
     List,
     /// Run the general scenarios with a mutant until a checker finds it.
+    #[command(after_help = "Example:\n  squall bugs hunt E05 --seed 1")]
     Hunt(Hunt),
 }
 
@@ -343,13 +362,21 @@ pub(super) fn time(text: &str) -> Result<u64, String> {
         .ok_or_else(|| format!("found {text:?}, expected a time with a unit, such as 1.5s"))
 }
 
-/// Two nodes, such as `1-3`.
 /// A node by its number, or as a trace spells it.
 fn node(text: &str) -> Result<u64, String> {
     text.strip_prefix('n').unwrap_or(text).parse().map_err(|_| format!("found {text:?}, expected a node, such as 2 or n2"))
 }
 
+/// Two nodes, such as `1-3`.
 fn link(text: &str) -> Result<[u64; 2], String> {
     let ends = text.split_once('-').and_then(|(one, other)| Some([node(one).ok()?, node(other).ok()?]));
     ends.ok_or_else(|| format!("found {text:?}, expected two nodes, such as 1-3"))
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_help_of_each_command_fits_and_has_an_example() {
+        assert_eq!(squall_ctl::help::faults::<super::Cli>(), Vec::<String>::new());
+    }
 }

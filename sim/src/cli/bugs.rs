@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use squall_checkers::printable::counted;
 use serde::Serialize;
 use squall_raft::mutants::Mutant;
 
@@ -56,14 +57,14 @@ fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
     let unwritable = |error| Refused(format!("{}: {error}", super::shown::path(&arguments.out)));
     folder::check(&arguments.out).map_err(unwritable)?;
     let arena = arena(bug, arguments)?;
-    let quarry = Quarry { arena, ..Quarry::new(bug, arguments.seed.unwrap_or_else(run::drawn_and_said)) };
+    let quarry = Quarry { arena, ..Quarry::new(bug, run::seed_or_said(arguments.seed)?) };
     let (hunted, stopped) = hunt_until(quarry, arguments)?;
     let (id, base_seed, executions) = (bug.map_or("none", Mutant::id), quarry.base_seed, hunted.executions);
     let written = hunted.found.as_ref().map(|found| found.record.write(&arguments.out));
     if let Some(Found { record, property }) = &hunted.found {
-        eprintln!("{id}: {property} after {executions} executions from base seed {base_seed}: {}", record.message);
+        eprintln!("{id}: {property} after {} from base seed {base_seed}: {}", counted(executions, "execution"), record.message);
     } else {
-        eprintln!("{id}: nothing found in {executions} executions from base seed {base_seed}");
+        eprintln!("{id}: nothing found in {} from base seed {base_seed}", counted(executions, "execution"));
     }
     let file = written.as_ref().and_then(|written| written.as_ref().ok());
     if let Some(file) = file {

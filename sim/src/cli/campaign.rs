@@ -6,6 +6,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
+use squall_checkers::printable::counted;
+
 use super::arguments::Run;
 use super::failures::{Failures, Recorded};
 use super::histories::Histories;
@@ -121,7 +123,7 @@ impl Campaign {
             eprintln!("\n{name} seed {seed}: {}\n  again: {replay}", program().blame(message));
         }
         if let Some(stopped) = json.stopped {
-            eprintln!("\n{}: {} of {} runs ended", stopped.describe(), json.runs, self.runs());
+            eprintln!("\n{}: {} of {} ended", stopped.describe(), json.runs, counted(self.runs(), "run"));
         }
         let lost = refused.into_iter().chain(self.histories.as_ref().and_then(Histories::lost));
         let is_incomplete = lost.inspect(|why| eprintln!("{why}")).count() > 0;
@@ -142,7 +144,7 @@ impl Campaign {
 
     fn so_far(&self) -> String {
         let (ended, failed) = (self.progress.bar.position(), self.failed.load(Ordering::Relaxed));
-        format!("{ended} of {} runs, {failed} failed,", self.runs())
+        format!("{ended} of {}, {failed} failed,", counted(self.runs(), "run"))
     }
 
     /// The number of runs that this campaign will have, as far as it is known.

@@ -2,6 +2,8 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
+use squall_core::runner::verdict::headline;
+use squall_checkers::printable::counted;
 use serde::Serialize;
 use squall_checkers::violation::Violation;
 
@@ -46,7 +48,7 @@ struct CrashFailureJson {
 
 pub(super) fn crashpoints(arguments: &Crashpoints) -> Result<u8, Refused> {
     let scenario = run::load_one(&arguments.scenario)?;
-    let seed = arguments.seed.unwrap_or_else(run::drawn_and_said);
+    let seed = run::seed_or_said(arguments.seed)?;
     let plan = Arc::new(scenario.plan(seed));
     let part = Part { only: arguments.only, every: arguments.every, failures_max: FAILURES_MAX };
     let how = How {
@@ -83,7 +85,7 @@ fn walk_until(plan: &Arc<Plan>, how: How, part: Part) -> Result<(Walk, Option<St
         program().system.walk(&plan, how, part, &mut |at_ns, walk| {
             let mut known = kept.lock().unwrap_or_else(PoisonError::into_inner);
             for (point, violation) in &walk.failures[known.failures.len()..] {
-                shown.say(&format!("{point}: {} is violated", violation.property.name()));
+                shown.say(&format!("{point}: {}", headline(violation.property)));
             }
             known.clone_from(walk);
             shown.bar.set_position(at_ns);
@@ -103,7 +105,7 @@ fn walk_until(plan: &Arc<Plan>, how: How, part: Part) -> Result<(Walk, Option<St
 }
 
 fn points(walk: &Walk) -> String {
-    format!("{} points, {} in recoveries", walk.points, walk.recovery_points)
+    format!("{}, {} in recoveries", counted(walk.points, "point"), walk.recovery_points)
 }
 
 /// The command that repeats the walk.
@@ -116,14 +118,19 @@ fn again(arguments: &Crashpoints, seed: u64) -> String {
 
 fn show(scenario: &str, seed: u64, again: &str, walked: &Walk, verdict: Verdict) {
     let Walk { points, recovery_points, facts, failures } = walked;
-    println!("{scenario} seed {seed}: {points} crash points, and {recovery_points} in the recoveries from them");
+    println!("{scenario} seed {seed}: {}, and {recovery_points} in the recoveries from them", counted(*points, "crash point"));
     let Facts { disk_operations, rotations, truncations_over_segments, votes, commits } = facts;
     let of_log = format!(
-        ", {rotations} rotations at a node, {truncations_over_segments} truncations over segments, {votes} votes, {commits} commits"
+        ", {} at a node, {} over segments, {}, {}",
+        counted(*rotations, "rotation"),
+        counted(*truncations_over_segments, "truncation"),
+        counted(*votes, "vote"),
+        counted(*commits, "commit")
     );
-    println!("  the run: {disk_operations} disk operations{}", if program().system.support().surveys_log { &of_log } else { "" });
+    let of_log = if program().system.support().surveys_log { &of_log } else { "" };
+    println!("  the run: {}{of_log}", counted(*disk_operations, "disk operation"));
     for (point, violation) in failures {
-        println!("\n{point}: {} is violated\n  {}", violation.property.name(), violation.message);
+        println!("\n{point}: {}\n  {}", headline(violation.property), violation.message);
         for because in &violation.evidence {
             println!("  because of event {} at {}: {}", because.event, Seconds(because.at_ns), because.what);
         }

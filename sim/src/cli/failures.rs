@@ -9,6 +9,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use squall_checkers::printable::counted;
 use serde::Serialize;
 
 use super::aftermath::{Aftermath, print_in_ci};
@@ -178,7 +179,7 @@ impl Failures {
         let records = Vec::from_iter(told.iter().filter_map(|(_, told)| told.seed_file.as_ref()).map(PathBuf::from));
         let mut runs = BTreeMap::new();
         if aftermath.is_some() && !records.is_empty() {
-            eprintln!("the new records run again for their stories, beyond any time limit; Ctrl-C skips that");
+            eprintln!("each new record runs again for its story, beyond any time limit; Ctrl-C skips that");
         }
         let is_done =
             aftermath.is_some_and(|it| it.work(&records, jobs, |path, judged| drop(runs.insert(path.to_owned(), judged))));
@@ -198,7 +199,7 @@ impl Failures {
         }
         if causes.len() > SHOWN_MAX {
             let rest: usize = causes[SHOWN_MAX..].iter().map(|(_, count)| count).sum();
-            let _ = writeln!(out, "\nand {rest} more failures, each named above");
+            let _ = writeln!(out, "\nand {}, named above", counted(rest, "more failure"));
         }
         eprint!("{out}");
         is_done
@@ -222,9 +223,9 @@ impl Failures {
         let replay = file.as_ref().map_or_else(|| again.to_owned(), |file| replay_command(file));
         let (what, _) = failure.headed();
         let line = match (&file, &error) {
-            (Some(file), _) => format!("{name} seed {seed}: {what} is violated, recorded in {}", file.display()),
-            (None, Some(error)) => format!("{name} seed {seed}: {what} is violated, NOT recorded: {error}; again: {replay}"),
-            (None, None) => format!("{name} seed {seed}: {what} is violated"),
+            (Some(file), _) => format!("{name} seed {seed}: {what}, recorded in {}", file.display()),
+            (None, Some(error)) => format!("{name} seed {seed}: {what}, NOT recorded: {error}; again: {replay}"),
+            (None, None) => format!("{name} seed {seed}: {what}"),
         };
         let seed_file = file.map(|file| file.display().to_string());
         parts.keep_first(cause.to_string(), place, seed_file.as_ref(), judged);
@@ -291,8 +292,8 @@ pub(crate) fn describe(first: &Judged, recorded: Option<&Judged>, how: Option<Ho
     let shrunk = recorded.filter(|recorded| recorded.plan != first.plan);
     let (judged, origin) = shrunk.map_or((first, "drawn"), |shrunk| (shrunk, "shrunk to"));
     let Some(failure) = &judged.failure else { return String::new() };
-    let (name, (property, message)) = (&judged.plan.scenario, failure.headed());
-    let head = format!("{name} seed {}: {property} is violated", first.plan.seed);
+    let (name, (headline, message)) = (&judged.plan.scenario, failure.headed());
+    let head = format!("{name} seed {}: {headline}", first.plan.seed);
     let evidence = evidence(judged, &how.map(|how| story(judged, how)).unwrap_or_default());
     let body = brief::times(&format!("  {message}\n  {origin}: {}\n", judged.plan.summary()));
     format!("{head}\n{body}{evidence}  beside another build: {replay} --against BINARY\n  again: {replay}\n")

@@ -116,6 +116,8 @@ fn own_command() -> &'static str {
     let by_cargo = std::env::var_os("CARGO_MANIFEST_DIR").is_some();
     match (by_cargo, cfg!(feature = "mutants")) {
         (true, true) => "cargo run --release -p squall-sim --features mutants --",
+        // The other profile would cost a second build.
+        (true, false) if cfg!(debug_assertions) => "cargo run --",
         (true, false) => "cargo run --release --",
         (false, _) => "squall",
     }

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
+use squall_checkers::printable::counted;
 use serde::Serialize;
 
 use super::arguments::Replay;
@@ -118,7 +119,7 @@ fn guarded(record: &Record) -> Result<Replayed, Refused> {
     }
     let Retried { tries, failed, .. } = retry(program().system, record, &replayed.judged, events)?;
     if tries > 0 {
-        eprintln!("the trace has changed, so the plan was tried with {tries} other seeds");
+        eprintln!("the trace has changed, so the plan was tried with {}", counted(tries, "other seed"));
     }
     Ok(match failed {
         Some(ran) => Replayed { judged: ran.judged, ..replayed },
@@ -150,7 +151,7 @@ fn record(arguments: &Replay) -> Result<Option<Record>, Refused> {
 
 fn seed(arguments: &Replay) -> Result<(Replayed, How), Refused> {
     let scenario = run::load_one(&arguments.what)?;
-    let seed = arguments.seed.unwrap_or_else(run::drawn_and_said);
+    let seed = run::seed_or_said(arguments.seed)?;
     let how = How { arena: arguments.arena.unwrap_or_default(), twice: true, ..How::default() };
     let system = program().system;
     let judged = system.judge(Arc::new(scenario.plan(seed)), how, &|_| ())?.judged;
@@ -237,7 +238,8 @@ fn show(replayed: &Replayed, story: &[String]) {
             Some(false) => ", which is NOT the recorded one, though the sources are the same",
             None => "",
         };
-        eprintln!("trace hash {}{same}; {} events, {} operations", hex(outcome.hash), outcome.events, outcome.operations);
+        let (events, operations) = (counted(outcome.events, "event"), counted(outcome.operations, "operation"));
+        eprintln!("trace hash {}{same}; {events}, {operations}", hex(outcome.hash));
         let ignored: Vec<&str> = outcome.inexpressible.keys().copied().filter(|what| *what != HANDLES).collect();
         if outcome.inexpressible.contains_key(HANDLES) {
             eprintln!("this run has {}", super::summary::BARE_NODES);
@@ -256,7 +258,7 @@ fn show(replayed: &Replayed, story: &[String]) {
         None => eprintln!("{}", replayed.judged.verdict().name()),
         Some(failure) => {
             let (what, message) = failure.headed();
-            eprintln!("{what} is violated: {}", super::brief::times(message));
+            eprintln!("{what}: {}", super::brief::times(message));
             eprint!("{}", super::failures::evidence(&replayed.judged, story));
         }
     }

@@ -2,6 +2,8 @@
 //!
 //! This file turns the arguments into scenarios and jobs. Read next: [`super::campaign`], which runs them.
 
+use squall_checkers::printable::counted;
+
 use super::arguments::Run;
 use super::campaign::Campaign;
 use super::loaded::Scenarios;
@@ -22,11 +24,11 @@ pub(super) fn run(arguments: &Run) -> Result<u8, Refused> {
     if runs > RUNS_MAX {
         return Err(Refused(format!("found {runs} runs, expected at most {RUNS_MAX}: `squall hunt` has no such limit")));
     }
-    let seeds = Seeds::new(arguments);
+    let seeds = Seeds::new(arguments)?;
     let jobs = seeds.jobs(scenarios.named.len(), arguments.once);
     let campaign = Campaign::new(scenarios, jobs, arguments)?;
-    let count = (seeds.list.len(), campaign.scenarios.named.len());
-    let greeting = seeds.base.map(|base| format!("base seed {base}: {} seeds of each of {} scenarios\n", count.0, count.1));
+    let (scenarios, each) = (counted(campaign.scenarios.named.len(), "scenario"), counted(seeds.list.len(), "seed"));
+    let greeting = seeds.base.map(|base| format!("base seed {base}: {scenarios}, {each} each\n"));
     Ok(campaign.run(seeds.base, greeting.unwrap_or_default(), arguments))
 }
 
@@ -86,14 +88,14 @@ struct Seeds {
 }
 
 impl Seeds {
-    fn new(arguments: &Run) -> Self {
-        match arguments.seed {
+    fn new(arguments: &Run) -> Result<Self, Refused> {
+        Ok(match arguments.seed {
             Some(seed) => Self { base: None, list: vec![seed] },
             None => {
-                let base = drawn();
-                Self { base: Some(base), list: (0..arguments.seeds).map(|i| base + i).collect() }
+                let base = default_seed()?;
+                Self { base: Some(base), list: (0..arguments.seeds).map(|i| base.wrapping_add(i)).collect() }
             }
-        }
+        })
     }
 
     /// Every seed of every scenario. The first seed runs twice, unless `once` is set.
@@ -107,6 +109,17 @@ impl Seeds {
     }
 }
 
+/// The seed of a command without `--seed`. It is drawn, unless `SQUALL_SEED` sets it.
+pub(super) fn default_seed() -> Result<u64, Refused> {
+    Ok(number("SQUALL_SEED").map_err(Refused)?.unwrap_or_else(drawn))
+}
+
+/// The value of an environment variable, if it is set.
+pub(crate) fn number(variable: &str) -> Result<Option<u64>, String> {
+    let number = |text: String| text.parse().map_err(|_| format!("{variable}: found {text:?}, expected a number"));
+    std::env::var(variable).ok().map(number).transpose()
+}
+
 /// Draws a base seed that is short enough to be typed.
 #[expect(clippy::disallowed_types, reason = "drawn before anything runs, and printed")]
 pub(crate) fn drawn() -> u64 {
@@ -114,11 +127,9 @@ pub(crate) fn drawn() -> u64 {
     std::hash::RandomState::new().build_hasher().finish() % 1_000_000_000_000
 }
 
-/// Draws the seed of a single run and prints it at once, so that it is known however the command ends.
-pub(super) fn drawn_and_said() -> u64 {
-    let seed = drawn();
-    eprintln!("seed {seed}");
-    seed
+/// The seed of a single run. One that was not given is printed at once, so that it is known however the command ends.
+pub(super) fn seed_or_said(given: Option<u64>) -> Result<u64, Refused> {
+    given.map_or_else(|| default_seed().inspect(|seed| eprintln!("seed {seed}")), Ok)
 }
 
 /// Wall time since the first call.

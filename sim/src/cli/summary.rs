@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use squall_checkers::printable::counted;
 use squall_core::runner::single::Answers;
 
 use super::output::{CheckersJson, traffic};
@@ -35,7 +36,7 @@ pub(super) fn whole(scenarios: &[Named], report: &Report, is_verbose: bool) -> S
     let ran = Vec::from_iter(report.tallies.iter().filter(|tally| tally.runs > 0));
     let passed = ran.iter().filter(|tally| tally.verdict.is_none_or(|verdict| verdict.code() == 0)).count();
     let sentence =
-        format!("{passed} of {} scenarios passed. --verbose shows each one, with its coverage marks and notes.\n", ran.len());
+        format!("{passed} of {} passed. --verbose shows each one, with its coverage marks and notes.\n", counted(ran.len(), "scenario"));
     table(by_folder(scenarios, report), report) + &arena(&[], report) + &left_out(report) + &sentence
 }
 
@@ -168,12 +169,13 @@ fn arena(scenarios: &[Named], report: &Report) -> String {
     let CheckersJson { ran, not_run } = report.arena.into();
     let mut out = format!("{} checkers ran", ran.len());
     if !not_run.is_empty() {
-        out += &format!("; {} could not run in the arena {}", not_run.join(", "), report.arena);
+        // Only the arena `world` lacks a checker, because it has no byte streams.
+        out += &format!("; the {} checker needs --arena {}", not_run.join(", "), ArenaKind::Madsim);
     }
     out.push('\n');
     let bare: u64 = report.tallies.iter().filter_map(|tally| tally.inexpressible.get(HANDLES)).sum();
     if bare > 0 {
-        out += &format!("{bare} of {} runs had {BARE_NODES}\n", report.tallies.iter().map(|tally| tally.runs).sum::<u64>());
+        out += &format!("{bare} of {} had {BARE_NODES}\n", counted(report.tallies.iter().map(|tally| tally.runs).sum::<u64>(), "run"));
     }
     if report.arena != ArenaKind::World {
         let Traffic { connections, frames, bytes, reconnects } = traffic(report);
@@ -206,10 +208,10 @@ fn unavailable(scenarios: &[Named], report: &Report) -> String {
     let some = scenarios.iter().zip(&report.tallies).filter(|(_, tally)| tally.unavailable > 0);
     some.map(|(named, tally)| {
         format!(
-            "{}: {} of {} runs unavailable, the faults that stayed left no core\n",
+            "{}: {} of {} unavailable, the faults that stayed left no core\n",
             shown::name(&named.name),
             tally.unavailable,
-            tally.runs
+            counted(tally.runs, "run")
         )
     })
     .collect()
@@ -231,8 +233,8 @@ fn untried(scenarios: &[Named], report: &Report) -> String {
             if count == 0 {
                 continue;
             }
-            let (name, faults, runs) = (shown::name(&named.name), named.scenario.faults.len(), tally.runs);
-            let _ = writeln!(out, "{name}: {count} of {faults} faults {said} (runs: {runs})");
+            let (name, faults, runs) = (shown::name(&named.name), counted(named.scenario.faults.len(), "fault"), tally.runs);
+            let _ = writeln!(out, "{name}: {count} of {faults} {said} (runs: {runs})");
             let shown = if why.is_vacuous() { FAULTS_MAX } else { 0 };
             for fault in of(why).take(shown).filter_map(|place| named.scenario.faults.get(place)) {
                 let _ = writeln!(out, "  {}", line(fault));
@@ -265,11 +267,11 @@ pub(crate) fn vacuous(scenarios: &[Named], report: &Report, missed: &[Vec<String
 pub(super) fn answers(answers: &Answers) -> String {
     let mut text = String::from(if answers.is_empty() { "" } else { "answers:\n" });
     for (operation, kinds) in answers {
-        let mut counted = Vec::new();
+        let mut sorted = Vec::new();
         for (kind, count) in kinds {
-            counted.insert(counted.partition_point(|(more, _)| *more >= count), (count, kind));
+            sorted.insert(sorted.partition_point(|(more, _)| *more >= count), (count, kind));
         }
-        let kinds = Vec::from_iter(counted.iter().map(|(count, kind)| format!("{kind} {count}")));
+        let kinds = Vec::from_iter(sorted.iter().map(|(count, kind)| format!("{kind} {count}")));
         text += &format!("  {operation}: {}\n", kinds.join(", "));
     }
     text
@@ -335,6 +337,6 @@ mod tests {
         assert_eq!((&json["results"][0]["arena"], &json["results"][0]["inexpressible"]["loss"]), (&"madsim".into(), &3.into()));
         assert_eq!(json["results"][0]["not_judged"], serde_json::json!(["link"]));
         let (scenarios, found) = report(ArenaKind::World, &[]);
-        assert_eq!(arena(&scenarios, &found), "12 checkers ran; transport could not run in the arena world\n");
+        assert_eq!(arena(&scenarios, &found), "12 checkers ran; the transport checker needs --arena madsim\n");
     }
 }

@@ -6,6 +6,7 @@ mod programs;
 mod trials;
 
 use std::fmt::Display;
+use std::ops::Range;
 use std::panic::Location;
 use std::path::Path;
 use std::process::ExitCode;
@@ -48,6 +49,7 @@ const DEFAULT_SCENARIOS: [&str; 3] = ["leader-crash", "lossy-network", "snapshot
 pub struct Storm<M: Testable> {
     name: String,
     bundled: Option<Vec<String>>,
+    seeds: Option<Range<u64>>,
     rules: Rules<M>,
     actors: Actors,
     /// The old version, or the reason why it does not fit.
@@ -95,7 +97,8 @@ impl<M: Testable> Storm<M> {
     }
 
     fn of(rules: Rules<M>) -> Self {
-        Self { name: rules.name.clone(), bundled: None, rules, actors: Actors::default(), old: Ok(None), is_bare: false }
+        let name = rules.name.clone();
+        Self { name, bundled: None, seeds: None, rules, actors: Actors::default(), old: Ok(None), is_bare: false }
     }
 
     /// Sets the name by which records know this system. The default is the name of the type, as serde knows it.
@@ -113,6 +116,13 @@ impl<M: Testable> Storm<M> {
     /// Adds a scenario file, or a folder of them, by its path in the package. Unlike `scenarios/`, other test targets do not run it.
     pub fn scenarios(self, path: &str) -> Self {
         self.bundled([path])
+    }
+
+    /// Tests each scenario with these seeds, instead of 20 random ones. `SQUALL_SEED` still sets the first seed, and
+    /// `SQUALL_SEEDS` their number. The commands of `squall` draw their own.
+    pub const fn seeds(mut self, seeds: Range<u64>) -> Self {
+        self.seeds = Some(seeds);
+        self
     }
 
     /// Adds an operation, or replaces the one with this name. `draw` must take all its randomness from its argument.
@@ -249,9 +259,9 @@ impl<M: Testable> Storm<M> {
     #[must_use]
     #[track_caller]
     pub fn main(self) -> ExitCode {
-        let Self { name, bundled, rules, actors, old, is_bare } = self;
+        let Self { name, bundled, seeds, rules, actors, old, is_bare } = self;
         let new = Version { code: Arc::new(rules), actors };
-        main(&name, old.and_then(|old| application::system(&name, new, old, is_bare)), bundled, Location::caller())
+        main(&name, old.and_then(|old| application::system(&name, new, old, is_bare)), bundled, seeds, Location::caller())
     }
 }
 
@@ -259,7 +269,7 @@ impl<M: Testable> Storm<M> {
 #[must_use]
 #[track_caller]
 pub fn subject_main<S: Subject + Sync>(name: &str, subject: S, bundled: &[&str]) -> ExitCode {
-    main(name, Ok(Box::new(subject)), Some(bundled.iter().map(|name| (*name).to_owned()).collect()), Location::caller())
+    main(name, Ok(Box::new(subject)), Some(bundled.iter().map(|name| (*name).to_owned()).collect()), None, Location::caller())
 }
 
 /// Runs the test target of a system, or says why there is no such system.
@@ -267,6 +277,7 @@ pub(crate) fn main(
     name: &str,
     system: Result<Box<dyn AnySystem>, String>,
     bundled: Option<Vec<String>>,
+    seeds: Option<Range<u64>>,
     caller: &Location<'_>,
 ) -> ExitCode {
     let system = match system {
@@ -285,7 +296,7 @@ pub(crate) fn main(
     // The prefix alone is a filter of `cargo test`, which all test targets get.
     match &arguments[..] {
         [first, _, ..] if first == PREFIX && !is_filter(&arguments) => crate::cli::main_with(command, arguments),
-        _ => trials::main(command),
+        _ => trials::main(command, seeds),
     }
 }
 

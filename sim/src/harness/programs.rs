@@ -68,6 +68,6 @@ impl Programs {
             shlex::split(&self.options).ok_or_else(|| format!("found an open quote in `{}`, expected its end", self.options));
         let options = words.and_then(|words| Options::try_parse_from(words).map_err(|error| error.to_string()));
         let bundled = self.bundled.unwrap_or_else(|| vec![programs::FOLDER.to_owned()]);
-        super::main(&self.name, options.and_then(programs::system), Some(bundled), Location::caller())
+        super::main(&self.name, options.and_then(programs::system), Some(bundled), None, Location::caller())
     }
 }

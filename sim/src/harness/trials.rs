@@ -1,13 +1,15 @@
 //! The tests of a user's target: one for each scenario, and one for each record in `seeds/`.
 //!
-//! `SQUALL_SEEDS=N` sets the number of seeds of a scenario, and `SQUALL_SEED=B` the first one, which is drawn otherwise.
+//! `SQUALL_SEEDS=N` sets the number of seeds of a scenario, and `SQUALL_SEED=B` the first one. Both override `Storm::seeds`.
 //! `SQUALL_SHRINK=N` is the option `--shrink` of a campaign. `SQUALL_RETRY=N` gives the other seeds of a record N million events.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock, PoisonError};
 
+use squall_checkers::printable::counted;
 use libtest_mimic::{Arguments, Completion, Failed, Trial};
 use squall_ctl::shell;
 
@@ -18,7 +20,8 @@ use crate::cli::aftermath::{self, Aftermath};
 use crate::cli::failures::replay_command;
 use crate::cli::loaded::Scenarios;
 use crate::cli::program::{PREFIX, program};
-use crate::cli::{failures, run, summary};
+use crate::cli::run::{self, number};
+use crate::cli::{failures, summary};
 use crate::scenario::Source;
 use crate::scenario::error::read_file;
 use crate::seeds::record::{self, Record, Status};
@@ -26,15 +29,18 @@ use crate::seeds::replay;
 use crate::seeds::retry::{Retried, retry};
 use crate::system::Cause;
 
+/// The most seeds of a scenario, because a test lists all of them first.
+const SEEDS_MAX: u64 = 1_000_000;
+
 /// Lines about records that did not simply replay. They follow the results, so that they break no line of those.
 static NOTES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
-pub(super) fn main(command: &'static str) -> ExitCode {
+pub(super) fn main(command: &'static str, seeds: Option<Range<u64>>) -> ExitCode {
     panics::keep_quiet();
     shell::set_command(command);
     crate::cli::logging::install_subscriber(false);
     let arguments = Arguments::from_args();
-    let code = trials().map_or_else(|why| refuse(&why), |trials| libtest_mimic::run(&arguments, trials).exit_code());
+    let code = trials(seeds).map_or_else(|why| refuse(&why), |trials| libtest_mimic::run(&arguments, trials).exit_code());
     squall_ctl::terminal::err(format_args!("{}", NOTES.lock().unwrap_or_else(PoisonError::into_inner).concat()));
     code
 }
@@ -49,12 +55,21 @@ pub(super) fn refuse(why: &str) -> ExitCode {
     ExitCode::from(crate::cli::USAGE)
 }
 
-fn trials() -> Result<Vec<Trial>, String> {
-    let base = number("SQUALL_SEED")?.unwrap_or_else(run::drawn);
-    let count = number("SQUALL_SEEDS")?.unwrap_or(RUNS_FOR_MARKS);
-    if !(1..=1_000_000).contains(&count) {
-        return Err(format!("SQUALL_SEEDS: found {count}, expected 1 to 1000000"));
+/// The first seed of each scenario, and the number of its seeds. The environment overrides the seeds that the target has `given`.
+fn base_and_count(given: Option<Range<u64>>) -> Result<(u64, u64), String> {
+    let base = number("SQUALL_SEED")?.or(given.as_ref().map(|seeds| seeds.start)).unwrap_or_else(run::drawn);
+    let (count, origin) = match number("SQUALL_SEEDS")? {
+        Some(count) => (count, "SQUALL_SEEDS"),
+        None => (given.map_or(RUNS_FOR_MARKS, |seeds| seeds.end.saturating_sub(seeds.start)), "the length of `seeds`"),
+    };
+    if !(1..=SEEDS_MAX).contains(&count) {
+        return Err(format!("{origin}: found {count}, expected 1 to {SEEDS_MAX}"));
     }
+    Ok((base, count))
+}
+
+fn trials(seeds: Option<Range<u64>>) -> Result<Vec<Trial>, String> {
+    let (base, count) = base_and_count(seeds)?;
     let shrink = number("SQUALL_SHRINK")?.map_or(aftermath::SHRINK, |millions| u32::try_from(millions).unwrap_or(u32::MAX));
     let sources = (program().scenarios)().map_err(|error| error.to_string())?;
     let of_scenario = |source: Source| Trial::test(source.name.clone(), move || scenario(&source, base, count, shrink));
@@ -62,11 +77,6 @@ fn trials() -> Result<Vec<Trial>, String> {
     let events = number("SQUALL_RETRY")?.unwrap_or(1).saturating_mul(1_000_000);
     let of_record = |path: PathBuf| Trial::ignorable_test(path.display().to_string(), move || regression(&path, events, shrink));
     Ok(sources.into_iter().map(of_scenario).chain(records.into_iter().map(of_record)).collect())
-}
-
-fn number(variable: &str) -> Result<Option<u64>, String> {
-    let number = |text: String| text.parse().map_err(|_| format!("{variable}: found {text:?}, expected a number"));
-    std::env::var(variable).ok().map(number).transpose()
 }
 
 /// Stops a sweep at its first failure, and keeps that one.
@@ -145,7 +155,7 @@ fn regression(path: &Path, events: u64, shrink: u32) -> Result<Completion, Faile
         return Err(failures::describe(&judged, None, Some(replay::how_of(&record)), &replay_command(path)).into());
     }
     let Retried { tries, failed, .. } = retry(program().system, &record, &judged, events)?;
-    let tried = format!("its trace has changed, so its plan was tried with {tries} other seeds");
+    let tried = format!("its trace has changed, so its plan was tried with {}", counted(tries, "other seed"));
     match failed {
         Some(Ran { judged, cause: Some(cause), .. }) if !is_open => {
             let again = format!("{}{}", shell::command().trim_end_matches(PREFIX), shell::quoted(path));

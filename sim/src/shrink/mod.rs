@@ -15,6 +15,7 @@ mod times;
 
 use std::fmt;
 
+use squall_checkers::printable::counted;
 use serde::Serialize;
 use squall_checkers::violation::Property;
 
@@ -45,8 +46,9 @@ pub(crate) struct Size {
 
 impl fmt::Display for Size {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { nodes, faults, operations, messages } = self;
-        write!(f, "{nodes} nodes, {faults} faults, {operations} operations, {messages} messages")
+        let Self { nodes, faults, operations, messages } = *self;
+        let parts = [counted(nodes, "node"), counted(faults, "fault"), counted(operations, "operation"), counted(messages, "message")];
+        f.write_str(&parts.join(", "))
     }
 }
 

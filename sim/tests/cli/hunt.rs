@@ -67,7 +67,7 @@ fn failures_with_one_cause_are_one_record_and_one_entry() {
     assert_eq!((said.code, causes.as_array().unwrap().len(), folder.list("records").len()), (10, 2, 2), "{said:?}");
     assert_eq!(found(0), ("expect: found a run that passed, expected a violation of log-matching", "safety", Some(4)));
     assert_eq!(found(1), ("expect: found a run that passed, expected a stall", "liveness", Some(4)));
-    assert_eq!(said.err.matches("is violated, recorded in records/").count(), 2, "the others are only counted: {said:?}");
+    assert_eq!(said.err.matches(", recorded in records/").count(), 2, "the others are only counted: {said:?}");
     let file = causes[1]["seed_file"].as_str().unwrap();
     assert_eq!(folder.squall(&["replay", file]).code, 11);
     let replay: Vec<_> = causes[1]["replay"].as_str().unwrap().split(' ').skip(1).collect();
@@ -95,7 +95,7 @@ fn an_interrupted_hunt_sums_up_and_can_go_on() {
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let mut err = BufReader::new(child.stderr.take().unwrap());
     let mut line = String::new();
-    while !line.contains("is violated, recorded in ") {
+    while !line.contains(", recorded in ") {
         line.clear();
         assert!(err.read_line(&mut line).unwrap() > 0, "the hunt ended before its first failure");
     }
@@ -122,7 +122,7 @@ fn a_hunt_in_two_parts_finds_the_same_as_one_without_a_stop() {
     let rest = hunt("7", "parts/state.ron");
     assert_eq!(lasting(&rest), lasting(&whole));
     assert!(rest.err.contains("a hunt in 2 scenarios, after 5 earlier runs\n"), "{rest:?}");
-    assert!(!rest.err.contains("is violated, recorded in"), "the cause is known: {rest:?}");
+    assert!(!rest.err.contains(", recorded in"), "the cause is known: {rest:?}");
     let without_time = |file: &str| {
         let text = folder.read(file);
         text.lines().filter(|line| !line.contains("cpu_ns")).collect::<Vec<_>>().join("\n")
@@ -175,7 +175,7 @@ fn a_shard_that_is_killed_keeps_what_it_has_found() {
     let folder = folder("hunt-killed");
     let mut child = folder.command(&["hunt", "stalls.ron", "--state", "state.ron"]).stderr(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(child.stderr.take().unwrap()).lines();
-    assert!(lines.any(|line| line.unwrap().contains("is violated, recorded in ")));
+    assert!(lines.any(|line| line.unwrap().contains(", recorded in ")));
     child.kill().unwrap();
     child.wait().unwrap();
     assert_eq!(folder.squall(&["hunt", "--merge", "state.ron"]).code, 11);

@@ -3,7 +3,7 @@
 use std::io::{BufRead, BufReader, Read};
 use std::process::{Command, Stdio};
 
-use crate::support::{Folder, Said, brief};
+use crate::support::{Folder, Said, brief, wait_until_busy};
 
 /// The command must not wait for the end of the run, which would take minutes.
 #[test]
@@ -19,7 +19,7 @@ fn one_long_run_is_interrupted_at_once_in_every_command() {
     ];
     for arguments in commands {
         let child = folder.command(arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        assert!(Command::new("sleep").arg("0.7").status().unwrap().success());
+        wait_until_busy(&child);
         assert!(Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap().success());
         let said = Said::new(&child.wait_with_output().unwrap());
         assert_eq!(said.code, 130, "{arguments:?}: {said:?}");

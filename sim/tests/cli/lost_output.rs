@@ -4,7 +4,7 @@ use std::fs::OpenOptions;
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 
-use crate::support::{Folder, Said, brief};
+use crate::support::{Folder, Said, brief, wait_until_busy};
 
 /// A scenario that fails quickly in each run.
 fn stalls(test: &str) -> Folder {
@@ -90,7 +90,7 @@ fn a_record_without_room_is_named_by_its_seed() {
     assert_eq!((said.code, &failure["seed"], &failure["seed_file"]), (11, &31.into(), &serde_json::Value::Null), "{said:?}");
     assert!(failure["record_error"].as_str().unwrap().starts_with("records: "), "{failure}");
     assert!(failure["replay"].as_str().unwrap().ends_with("replay stalls.ron --seed 31"), "{failure}");
-    assert!(said.err.contains("stalls seed 31: expect is violated, NOT recorded: "), "{said:?}");
+    assert!(said.err.contains("stalls seed 31: the run is not as the scenario expects, NOT recorded: "), "{said:?}");
     assert_eq!(folder.list("records"), Vec::<String>::new(), "no part of a record is left");
 }
 
@@ -99,12 +99,7 @@ fn a_campaign_that_is_killed_is_survived_by_the_names_of_its_seeds() {
     let folder = Folder::new("killed");
     folder.write("long.ron", brief("").replace("600ms", "600s").replace("count: 4", "count: 16"));
     let mut child = folder.command(&["run", "long.ron", "--seed", "77", "--jobs", "1"]).stderr(Stdio::piped()).spawn().unwrap();
-    let children = format!("/proc/{0}/task/{0}/children", child.id());
-    while std::fs::read_to_string(&children).is_ok_and(|pids| pids.is_empty()) {
-        std::thread::yield_now();
-    }
-    // The witness process has started, and the run begins right after it.
-    assert!(Command::new("sleep").arg("0.5").status().unwrap().success());
+    wait_until_busy(&child);
     child.kill().unwrap();
     let said = Said::new(&child.wait_with_output().unwrap());
     assert!(said.err.contains("again: squall replay long.ron --seed 77"), "{said:?}");

@@ -1,68 +1,73 @@
-//! The repository's README is true: its commands run, and print what it shows.
+//! The repository's README is true: its commands work one after the other, and print what it shows.
 //!
-//! A block of RON is saved as the file that the next command names. A block of text is the whole output of the block of commands before it.
-//! `UPDATE=1 cargo test --test cli readme` writes today's output into the README.
+//! A block of RON is saved as the file that the next command names. A block of text is the standard output of the block of
+//! commands before it. `UPDATE=1 cargo test --test cli readme` writes today's output into the README.
 
 use std::fs;
-use std::path::Path;
-use std::process::Command;
+
+use squall_sim::seeds::record::Record;
+use squall_sim::seeds::replay;
+
+use crate::support::{Folder, SQUALL, Said};
 
 const README: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../README.md");
 
 /// The README's name of the program.
-const PROGRAM: &str = "cargo run --release -- ";
+const PROGRAM: &str = "cargo run -- ";
 
-/// Runs a line of the README in a shell, with the program of this build. Returns its standard output.
-fn run(folder: &Path, line: &str) -> String {
+/// The exit codes of its commands: all scenarios pass, the example and its replay fail, and the page is drawn.
+const CODES: [i32; 4] = [0, 11, 11, 0];
+
+/// Runs a line of the README in a shell, with the program of this build.
+fn run(folder: &Folder, line: &str) -> Said {
     let arguments = line.strip_prefix(PROGRAM).unwrap_or_else(|| panic!("found `{line}`, expected `{PROGRAM}..`"));
-    // Whole campaigns take minutes, and have tests of their own. One run must end, also on a busy machine.
-    let arguments = arguments.strip_prefix("run").map_or(arguments.to_owned(), |rest| format!("run --time-limit 8s{rest}"));
-    let mut shell = Command::new("sh");
-    shell.arg("-c").arg(format!("\"$0\" {arguments}")).arg(env!("CARGO_BIN_EXE_squall")).current_dir(folder);
-    let output = shell.env_remove("RUST_LOG").output().unwrap();
-    assert!(output.status.success(), "{line}: {}\n{}", output.status, String::from_utf8_lossy(&output.stderr));
-    String::from_utf8(output.stdout).unwrap()
+    // Each scenario is a test of its own, so one of them stands for all here.
+    let arguments = arguments.replace("run --seeds", "run calm --seeds");
+    Said::new(&folder.program("sh", &["-c", &format!("\"$0\" {arguments}"), SQUALL]).output().unwrap())
 }
 
-/// Runs all commands, and returns the README with their output in its blocks of text.
-fn with_output(readme: &str) -> String {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("readme");
-    if folder.exists() {
-        fs::remove_dir_all(&folder).unwrap();
-    }
-    fs::create_dir_all(&folder).unwrap();
-    let (mut scenario, mut output) = (None, None);
+/// Does all steps. Returns the README with today's output in its blocks of text, and the result of each command.
+fn follow(folder: &Folder, readme: &str) -> (String, Vec<Said>) {
+    let (mut scenario, mut results) = (None, Vec::new());
     let mut parts: Vec<String> = readme.split("```").map(str::to_owned).collect();
     for block in parts.iter_mut().skip(1).step_by(2) {
         match block.split_once('\n').unwrap() {
             ("ron", text) => scenario = Some(text.to_owned()),
             ("sh", commands) => {
                 if let Some(scenario) = scenario.take() {
-                    let name = commands.split_whitespace().find(|word| word.ends_with(".ron")).unwrap();
-                    fs::write(folder.join(name), scenario).unwrap();
+                    folder.write(commands.split_whitespace().find(|word| word.ends_with(".ron")).unwrap(), scenario);
                 }
-                let commands = commands.replace("\\\n", "");
                 // `cargo test` is what runs this test.
                 let lines = commands.lines().filter(|line| !line.starts_with("cargo test"));
-                output = Some(lines.map(|line| run(&folder, line)).collect::<String>());
+                results.extend(lines.map(|line| run(folder, line)));
             }
-            ("text", _) => *block = format!("text\n{}", output.take().expect("commands before their output")),
+            ("text", _) => *block = format!("text\n{}", results.last().expect("a command before its output").out),
             _ => {}
         }
     }
     assert_eq!(scenario, None, "a scenario that no command runs");
-    parts.join("```")
+    (parts.join("```"), results)
 }
 
 #[test]
-fn the_commands_run_and_print_what_is_shown() {
-    let readme = fs::read_to_string(README).unwrap();
-    let real = with_output(&readme);
+fn the_steps_work_in_their_order_and_print_what_is_shown() {
+    let (folder, readme) = (Folder::new("readme"), fs::read_to_string(README).unwrap());
+    let (real, results) = follow(&folder, &readme);
+    assert_eq!(Vec::from_iter(results.iter().map(|said| said.code)), CODES, "{results:#?}");
+    assert_eq!(folder.squall(&["scenario", "lint", "disruption.ron"]).out, "disruption.ron: fine\n");
+
+    // The reader's next `cargo test` passes.
+    for path in replay::files(&folder.path("seeds")).unwrap() {
+        assert_eq!(replay::check(&Record::read(&path).unwrap()), Ok(()), "{}", path.display());
+    }
+    assert_eq!(replay::files(&folder.path("")).unwrap().len(), 2, "the scenario, and one record");
+
     // The text around the output tells this story, whichever nodes take part in it.
     let mut rest = real.split("```text").nth(1).unwrap().split("```").next().unwrap();
-    for step in ["is leader of term 1", "is cut", "is candidate", "works", "is follower", "is leader", "is violated"] {
+    for step in ["is leader of term 1", "Isolate", "is candidate", " ends", "is follower", "is leader"] {
         rest = rest.split_once(step).unwrap_or_else(|| panic!("found no `{step}` in `{rest}`, expected it: try another seed")).1;
     }
+
     if std::env::var_os("UPDATE").is_some() {
         fs::write(README, &real).unwrap();
     } else {

@@ -90,8 +90,12 @@ fn seeds_are_drawn_from_a_base_that_is_printed() {
         folder.squall(&["run", "brief.ron", "--seed", &seed.to_string(), "--json"]).json()["operations"].as_u64().unwrap()
     };
     assert_eq!(json["operations"].as_u64(), Some(operations(base) + operations(base + 1) + operations(base + 2)));
-    let other = folder.squall(&["run", "brief.ron", "--seeds", "1", "--json"]).json();
-    assert_ne!(other["base_seed"], json["base_seed"], "drawn anew at each start");
+    assert_eq!(base, squall_effort::seed(), "SQUALL_SEED replaces the draw");
+    let mut command = folder.command(&["run", "brief.ron", "--seeds", "1", "--json"]);
+    let [one, other] = [(); 2].map(|()| Said::new(&command.env_remove("SQUALL_SEED").output().unwrap()).json());
+    assert_ne!(one["base_seed"], other["base_seed"], "drawn anew at each start");
+    let refused = Said::new(&command.env("SQUALL_SEED", "seven").output().unwrap());
+    assert_eq!((refused.code, refused.only_line()), (2, r#"SQUALL_SEED: found "seven", expected a number"#));
     let twenty = folder.squall(&["run", "brief.ron", "--json"]).json();
     assert_eq!(twenty["runs"].as_u64(), Some(20), "20 if nobody says otherwise");
 }

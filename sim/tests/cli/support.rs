@@ -2,9 +2,13 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Child, Command, Output};
+use std::time::Duration;
 
 use serde_json::Value;
+
+/// The program of this build.
+pub const SQUALL: &str = env!("CARGO_BIN_EXE_squall");
 
 /// A short scenario without its closing bracket.
 pub const BRIEF: &str = "// Two nodes of three are enough, and nothing goes wrong.\nScenario(\n    nodes: 3,\n    safety: \"600ms\",\n    clients: [Kv(count: 4)],\n";
@@ -51,14 +55,41 @@ impl Folder {
 
     /// The command, ready to start in this folder as from a shell.
     pub fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_squall"));
+        self.program(SQUALL, arguments)
+    }
+
+    /// Any program, such as a shell that starts `squall`. The seed of the tests replaces those that `squall` would draw.
+    pub fn program(&self, program: &str, arguments: &[&str]) -> Command {
+        let mut command = Command::new(program);
         command.current_dir(&self.0).args(arguments);
         command.env_remove("CI").env_remove("RUST_LOG").env_remove("CARGO_MANIFEST_DIR");
+        command.env("SQUALL_SEED", squall_effort::seed().to_string());
         command
     }
 
     pub fn squall(&self, arguments: &[&str]) -> Said {
         Said::new(&self.command(arguments).output().unwrap())
+    }
+}
+
+/// Waits until a process is in the middle of its work. A fixed sleep would be too short on a busy machine.
+#[expect(clippy::disallowed_methods, reason = "waits for a real process")]
+pub fn wait_until_busy(child: &Child) {
+    /// In hundredths of a second. The program needs far less to reach its first run.
+    const CPU_TICKS: u64 = 30;
+
+    let is_starting = || {
+        let stat = fs::read_to_string(format!("/proc/{}/stat", child.id())).ok()?;
+        let fields = Vec::from_iter(stat.rsplit_once(')')?.1.split_whitespace());
+        let (state, user_ticks) = (fields[0], fields[11].parse::<u64>().ok()?);
+        Some(state != "Z" && user_ticks < CPU_TICKS)
+    };
+    if is_starting().is_none() {
+        // Only Linux has this file.
+        return std::thread::sleep(Duration::from_secs(2));
+    }
+    while is_starting() == Some(true) {
+        std::thread::sleep(Duration::from_millis(10));
     }
 }
 

@@ -124,7 +124,7 @@ fn a_damaged_payload_is_exit_17_and_repair_leaves_it_to_the_peers() {
     let folder = node("wal-payload", "wal-v1-damaged-payload");
     let said = look(&folder, &["inspect", "node"]);
     assert_eq!(said.code, 17, "{said:?}");
-    assert!(said.out.contains("1 entries are damaged, and must come from a peer: 6 of term 3"), "{}", said.out);
+    assert!(said.out.contains("a peer must send 1 entry again, because of damage: 6 of term 3"), "{}", said.out);
     let said = look(&folder, &["repair", "node", "--yes"]);
     assert_eq!(said.code, 0, "{said:?}");
     assert!(said.out.contains("there is nothing to do"), "{}", said.out);

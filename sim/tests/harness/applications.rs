@@ -138,7 +138,7 @@ pub fn a_rule_across_members_finds_a_deposed_worker() {
 
 pub fn the_record_of_an_async_client_shrinks() {
     let (package, system) = (package("app-client", ""), ("app-client", ""));
-    has(&package.run(system, "", 101), &["Queue panics in a client: its job is gone", "shrunk to: 1 nodes", "2 operations"]);
+    has(&package.run(system, "", 101), &["Queue panics in a client: its job is gone", "shrunk to: 1 node,", "2 operations"]);
     let replay = format!("squall replay {}", package.record());
     has(&package.run(system, &replay, 12), &["`@Own "]);
     has(&package.run(("app", ""), &replay, 2), &["it has no client \"Own\""]);
@@ -166,7 +166,7 @@ pub fn two_versions_meet() {
 pub fn terms_are_real_unless_bare_nodes_serve() {
     let package = package("app-term", CUT);
     has(&package.run(("app-total", "term"), FIND, 12), &["Total panics in `apply`: a new term"]);
-    has(&package.run(("app-total", "tokio"), "squall run --seed 1", 0), &["cannot be simulated", "1 of 1 runs had bare nodes"]);
+    has(&package.run(("app-total", "tokio"), "squall run --seed 1", 0), &["cannot be simulated", "1 of 1 run had bare nodes"]);
     let said = package.run(("app-bare", "term"), "squall replay scenarios/brief.ron --seed 1 --kind client --state-at 1s", 0);
     has(&said, &["has the state (total: ", "this run has bare nodes"]);
     assert!(!said.contains("b\""), "{said}");

@@ -75,7 +75,7 @@ fn a_failure_is_recorded_replayed_and_a_regression_test_from_then_on() {
     has(&said, &["in Sum, `Add(3)` of client", "breaks the invariant \"a multiple of three\"", &again]);
     has(&package.run(broken, &format!("squall replay {record}"), 10), &["as recorded", "a multiple of three"]);
     has(&package.run(broken, "seeds", 101), &[&again]);
-    has(&said, &["shrunk to: 1 nodes", "begins `Add(3)`"]);
+    has(&said, &["shrunk to: 1 node,", "begins `Add(3)`"]);
     package.run(broken, &format!("squall report {record} --branches 2"), 0);
     package.run(broken, &format!("squall scenario new short --from {record}"), 0);
     package.run(broken, "squall replay short.ron --seed 1", 10);
@@ -167,7 +167,7 @@ fn a_protocol_that_loses_a_write_is_recorded_and_passes_once_it_is_fixed() {
     let replay = format!("squall replay {}", package.record());
     has(
         &package.run(("lone", "memory"), &format!("squall shrink {} --out short.ron", package.record()), 0),
-        &["1 faults, 2 operations"],
+        &["1 fault, 2 operations"],
     );
     let said = package.run(("lone", "memory"), &format!("{replay} --kind Ping --kind node --state-at 90ms"), 10);
     has(&said, &["as recorded", "n1 -> n2 Ping(", "n1 is leader of epoch 1", "n1 is Lone { store: Store({"]);
@@ -240,7 +240,7 @@ fn a_known_stale_read_hides_no_other_one() {
     let text = std::fs::read_to_string(&path).expect("a record");
     std::fs::write(&path, text.replace("status: New", "status: Open(\"theirs\")")).expect("a file");
     let hunt = format!("{hunt} --known seeds --out new");
-    has(&package.run(forgets, &hunt, 0), &["known from seeds/", "1 of 1 runs ended at a known cause"]);
+    has(&package.run(forgets, &hunt, 0), &["known from seeds/", "1 of 1 run ended at a known cause"]);
     package.run(forgets, &hunt.replace("--known seeds", &format!("brief --known {}", package.record())), 0);
     // The second mistake needs more keys, and no crash.
     std::fs::write(package.0.join("scenarios/brief.ron"), r#"Scenario(nodes: 3, safety: "1s", clients: [Kv(keys: 5)])"#)

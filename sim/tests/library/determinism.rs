@@ -337,9 +337,7 @@ mod sound {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig {
-            cases: 48, max_global_rejects: 2, failure_persistence: None, max_shrink_time: 60_000, ..ProptestConfig::default()
-        })]
+        #![proptest_config(ProptestConfig { max_global_rejects: 2, failure_persistence: None, max_shrink_time: 60_000, ..squall_effort::cases(48) })]
 
         /// Two runs of one seed are alike, with or without checkers, and differ from another seed. No property is violated that
         /// must hold under any faults.
@@ -396,7 +394,7 @@ mod planted {
             let output = command.current_dir(env!("CARGO_TARGET_TMPDIR")).args(arguments).output().unwrap();
             let said = String::from_utf8_lossy(&output.stderr);
             assert_eq!(output.status.code(), Some(13), "{arguments:?}: {said}");
-            assert!(said.contains("nondeterminism is violated: ") || said.contains("nondeterminism is violated"), "{said}");
+            assert!(said.contains("nondeterminism was found"), "{said}");
             assert!(said.contains("two runs of one seed differ at event "), "{said}");
         }
     }

@@ -9,7 +9,7 @@ use crate::wal::Wal;
 
 /// Operates a Squall cluster. A member is named by its id or by its address.
 #[derive(Debug, Parser)]
-#[command(name = "squallctl", version, after_help = EXIT_CODES)]
+#[command(name = "squallctl", version, max_term_width = 100, after_help = AFTER_HELP)]
 pub(super) struct Cli {
     #[command(subcommand)]
     pub command: Command,
@@ -20,8 +20,16 @@ pub(super) struct Cli {
     pub json: bool,
 }
 
-const EXIT_CODES: &str = "Exit codes: 0 done; 1 refused without an effect, or a cluster with problems; 2 wrong usage or a bad file; \
-                          3 nobody can tell whether it took effect; 17 a damaged log.";
+const AFTER_HELP: &str = "\
+Example:
+  squallctl status --at 10.0.0.4:7000
+
+Exit codes:
+  0   done
+  1   refused without an effect, or a cluster with problems
+  2   wrong usage, or a bad file
+  3   nobody can tell whether it took effect
+  17  a damaged log";
 
 /// The way to the cluster.
 #[derive(Debug, Args)]
@@ -46,10 +54,12 @@ pub(super) struct Cluster {
 #[derive(Debug, Subcommand)]
 pub(super) enum Command {
     /// Ask each given address and each member how it is, and name the problems. It needs no leader.
+    #[command(after_help = "Example:\n  squallctl status --at 10.0.0.4:7000,10.0.0.5:7000")]
     Status,
     #[command(flatten)]
     Online(Online),
     /// Write the folder of a new cluster's first member from a backup.
+    #[command(after_help = "Example:\n  squallctl restore monday.backup --out /var/lib/counter")]
     Restore {
         /// The backup.
         file: PathBuf,
@@ -58,6 +68,7 @@ pub(super) enum Command {
         out: PathBuf,
     },
     /// Inspect or repair the log in a member's folder.
+    #[command(after_help = "Example:\n  squallctl wal inspect /var/lib/counter")]
     Wal {
         #[command(subcommand)]
         command: Wal,
@@ -68,8 +79,10 @@ pub(super) enum Command {
 #[derive(Debug, Subcommand)]
 pub(super) enum Online {
     /// List the members as the leader sees them.
+    #[command(after_help = "Example:\n  squallctl members --at 10.0.0.4:7000")]
     Members,
     /// Make the node at an address a voter: one that waits to be added, or a learner.
+    #[command(after_help = "Example:\n  squallctl add 10.0.0.7:7000 --at 10.0.0.4:7000")]
     Add {
         /// The address at which the members reach it.
         address: String,
@@ -78,11 +91,13 @@ pub(super) enum Online {
         learner: bool,
     },
     /// Remove a member.
+    #[command(after_help = "Example:\n  squallctl remove 10.0.0.6:7000 --at 10.0.0.4:7000")]
     Remove {
         /// Its id or address.
         member: String,
     },
     /// Put the node at an address in the place of a member, in one change.
+    #[command(after_help = "Example:\n  squallctl replace 10.0.0.6:7000 10.0.0.7:7000 --at 10.0.0.4:7000")]
     Replace {
         /// The id or address of the old member.
         member: String,
@@ -90,16 +105,19 @@ pub(super) enum Online {
         address: String,
     },
     /// Transfer leadership to another member.
+    #[command(after_help = "Example:\n  squallctl hand-over 10.0.0.5:7000 --at 10.0.0.4:7000")]
     HandOver {
         /// Its id or address [default: the first one that is ready].
         to: Option<String>,
     },
     /// Let a member take a snapshot and shorten its log.
+    #[command(after_help = "Example:\n  squallctl snapshot --at 10.0.0.4:7000")]
     Snapshot {
         /// Its id or address [default: one member after the other].
         member: Option<String>,
     },
     /// Write a backup of the running cluster into a new file.
+    #[command(after_help = "Example:\n  squallctl backup monday.backup --at 10.0.0.4:7000")]
     Backup {
         /// The file.
         file: PathBuf,
@@ -118,6 +136,11 @@ fn time(text: &str) -> Result<Duration, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_help_of_each_command_fits_and_has_an_example() {
+        assert_eq!(crate::help::faults::<Cli>(), Vec::<String>::new());
+    }
 
     #[test]
     fn a_time_has_a_unit_or_is_in_seconds() {

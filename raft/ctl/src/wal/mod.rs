@@ -31,6 +31,7 @@ const DAMAGED: u8 = 17;
 #[derive(Debug, clap::Subcommand)]
 pub enum Wal {
     /// Print the content of a log and the result of a boot. Changes nothing. Exit 0 if the log is complete, 17 if not.
+    #[command(after_help = "Example:\n  squallctl wal inspect /var/lib/counter")]
     Inspect {
         /// The server's folder, or the log's folder in it.
         dir: PathBuf,
@@ -42,6 +43,7 @@ pub enum Wal {
         json: bool,
     },
     /// Repair a log so that a boot accepts it. No server may run. Exit 0 if a boot accepts it, 17 if not.
+    #[command(after_help = "Example:\n  squallctl wal repair /var/lib/counter --yes")]
     Repair {
         /// The server's folder, or the log's folder in it.
         dir: PathBuf,
@@ -56,6 +58,7 @@ pub enum Wal {
         keep_in: Option<PathBuf>,
     },
     /// Begin a new cluster with the folder of one member, if most others are lost for ever. Exit 0 if that is possible, 17 if not.
+    #[command(after_help = "Example:\n  squallctl wal revive /var/lib/counter --out /var/lib/revived")]
     Revive {
         /// The server's folder, or the log's folder in it. It is not changed.
         dir: PathBuf,

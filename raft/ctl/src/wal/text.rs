@@ -3,6 +3,7 @@
 use std::io;
 use std::path::Path;
 
+use squall_checkers::printable::counted;
 use squall_raft::process::DiskOp;
 use squall_raft::store::reader::Frame;
 
@@ -157,20 +158,20 @@ fn boot(log: &Path, boot: &BootJson) -> String {
 pub(super) fn accepts(found: &AcceptsJson) -> String {
     let vote = found.vote.map_or_else(|| "no vote".to_owned(), |vote| format!("vote for {vote}"));
     let mut out = format!(
-        "a boot would accept it: term {}, {vote}, purged through {}, {} entries up to {}, from {} frames in {} segments\n",
+        "a boot would accept it: term {}, {vote}, purged through {}, {} up to {}, from {} in {}\n",
         found.term,
         found.purged.index,
-        found.entries,
+        entries(found.entries),
         found.last,
-        found.frames,
-        found.segments.len()
+        counted(found.frames, "frame"),
+        counted(found.segments.len(), "segment")
     );
     if !found.damaged.is_empty() {
         let mut ids: Vec<_> = found.damaged.iter().take(IDS_MAX).map(|id| format!("{} of term {}", id.index, id.term)).collect();
         if found.damaged.len() > IDS_MAX {
             ids.push(format!("and {} more", found.damaged.len() - IDS_MAX));
         }
-        out += &format!("{} entries are damaged, and must come from a peer: {}\n", found.damaged.len(), ids.join(", "));
+        out += &format!("a peer must send {} again, because of damage: {}\n", entries(found.damaged.len() as u64), ids.join(", "));
     }
     if found.lacks_snapshot {
         out += "no whole snapshot has the purged entries, so one must come from a peer\n";
@@ -179,6 +180,10 @@ pub(super) fn accepts(found: &AcceptsJson) -> String {
         out += &format!("a boot would {does}\n");
     }
     out
+}
+
+fn entries(count: u64) -> String {
+    if count == 1 { "1 entry".to_owned() } else { format!("{count} entries") }
 }
 
 /// Describes an operation of a recovery; `None` for a sync.

@@ -19,6 +19,7 @@ fn main() -> ExitCode {
     })
     .scenarios("tests/commit_log_storm/scenarios")
     .bundled(["general"])
+    .seeds(squall_effort::seeds(3, 20))
     .operation("Append", |draw| Command::Append((0..draw.between(0, 6)).map(|_| record(draw)).collect()))
     .operation("Truncate", |draw| Command::Truncate(offset(draw) / 2))
     .operation("Retain", |draw| Command::Retain(draw.pick(&[None, None, Some(8_000), Some(2_000), Some(300)])))

@@ -40,6 +40,7 @@ fn main() -> ExitCode {
         .rule("a lock has one holder", |acts: &[leases::Acts]| acts.is_sorted())
         .upgrade_from(old)
         .scenarios("tests/objects_storm/scenarios")
+        .seeds(squall_effort::seeds(3, 20))
         .main()
 }
 

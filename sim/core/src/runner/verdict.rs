@@ -120,13 +120,30 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// The name of what is violated, and the rest of the message. A user's own check has its name in quotes.
+    /// The headline, and the rest of the message. A user's own check has its name in quotes.
     #[doc(hidden)]
     #[must_use]
-    pub fn headed(&self) -> (&str, &str) {
+    pub fn headed(&self) -> (String, &str) {
         let own = self.message.strip_prefix("check ").filter(|rest| rest.starts_with('"'));
         let parts = own.and_then(|own| Some(own.split_at(own.find("\": ")? + 1)));
-        parts.map_or((self.property.name(), &self.message), |(name, rest)| (name, &rest[2..]))
+        match parts {
+            Some((name, rest)) => (format!("{name} is violated"), &rest[2..]),
+            None => (headline(self.property), &self.message),
+        }
+    }
+}
+
+/// A failure in a few words. Some properties are named after their failure, so "is violated" would say the opposite.
+#[doc(hidden)]
+#[must_use]
+pub fn headline(property: Property) -> String {
+    match property {
+        Property::Expect => "the run is not as the scenario expects".to_owned(),
+        Property::Panic => "the system under test panicked".to_owned(),
+        Property::Nondeterminism => "nondeterminism was found".to_owned(),
+        Property::Stuck => "the run is stuck".to_owned(),
+        Property::GaveUp => "a checker gave up".to_owned(),
+        _ => format!("{} is violated", property.name()),
     }
 }
 

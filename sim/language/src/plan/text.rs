@@ -4,6 +4,7 @@
 
 use std::fmt::Write as _;
 
+use squall_checkers::printable::counted;
 use serde::Serialize;
 
 use super::{Client, Expected, Op, Operation, Plan, Value, written};
@@ -92,8 +93,9 @@ impl Plan {
         let unusual = self.unusual();
         let Self { nodes, safety, network, disk, clients, .. } = self;
         format!(
-            "{nodes} nodes, {safety}, {} clients; latency {}, loss {} ppm, duplicates {} ppm, reordered {} ppm, fsync {}; {unusual}faults: {faults}",
-            clients.len(),
+            "{}, {safety}, {}; latency {}, loss {} ppm, duplicates {} ppm, reordered {} ppm, fsync {}; {unusual}faults: {faults}",
+            counted(*nodes, "node"),
+            counted(clients.len(), "client"),
             network.latency,
             network.loss_ppm,
             network.duplicate_ppm,

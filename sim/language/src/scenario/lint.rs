@@ -5,7 +5,7 @@
 
 use std::fmt;
 
-use squall_checkers::printable::printable;
+use squall_checkers::printable::{counted, printable};
 
 use super::choices;
 use super::error::ScenarioError;
@@ -145,20 +145,20 @@ impl Advice<'_> {
         let end = |range: super::Range<u64>| if self.scenario.swarm { range.high } else { range.low };
         let count = sum(clients, |kv| end(kv.count));
         if count < 4 {
-            warnings.push(invalid(path.clone(), &format!("{count} clients"), "at least 4, so that operations overlap"));
+            warnings.push(invalid(path.clone(), &counted(count, "client"), "at least 4, so that operations overlap"));
         }
         let keys = clients.iter().map(|kv| end(kv.keys)).max().unwrap_or_default();
         if keys < 2 {
-            warnings.push(invalid(path.clone(), &format!("{keys} key"), "at least 2 keys, shared by all clients"));
+            warnings.push(invalid(path.clone(), &counted(keys, "key"), "at least 2 keys, shared by all clients"));
         }
         let (reads, all) = (sum(clients, |kv| kv.mix.get), sum(clients, |kv| kv.mix.total()));
         if reads.saturating_mul(3) < all {
-            let found = format!("{reads} reads in {all} operations");
+            let found = format!("{} in {}", counted(reads, "read"), counted(all, "operation"));
             warnings.push(invalid(path.item(0).field("mix"), &found, "at least a third: stale reads show only in reads"));
         }
         let operations = sum(clients, |kv| end(kv.count).saturating_mul(operations(kv, self.scenario)));
         if operations < OPERATIONS_MIN {
-            let found = format!("about {operations} operations in {}", self.scenario.safety);
+            let found = format!("about {} in {}", counted(operations, "operation"), self.scenario.safety);
             warnings.push(invalid(path, &found, "at least 200: more clients, less thinking or a longer phase"));
         }
         warnings

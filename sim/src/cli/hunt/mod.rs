@@ -10,6 +10,7 @@ mod summary;
 
 use std::path::Path;
 
+use squall_checkers::printable::counted;
 use squall_raft::hash_encoding::Sink as _;
 
 pub(super) use self::arguments::Hunt;
@@ -32,7 +33,7 @@ pub(super) fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
     let state = match arguments.state.as_deref().filter(|path| path.exists()) {
         Some(path) => resumed(path, arguments, explored)?,
         None => {
-            let base_seed = arguments.seed.unwrap_or_else(run::drawn);
+            let base_seed = arguments.seed.map_or_else(run::default_seed, Ok)?;
             let exploration = Exploration::new(base_seed, arguments.shard.unwrap_or_default(), explored);
             let all = match super::program::program().system.support().arenas {
                 [only] => Arenas::One(*only),
@@ -46,9 +47,9 @@ pub(super) fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
     }
     let exploration = &state.exploration;
     let (base_seed, runs, count) = (exploration.base_seed, exploration.runs(), exploration.scenarios.len());
-    let before = if runs == 0 { String::new() } else { format!(", after {runs} earlier runs") };
+    let before = if runs == 0 { String::new() } else { format!(", after {}", counted(runs, "earlier run")) };
     let explorer = Explorer::new(scenarios, state, arguments)?;
-    eprintln!("base seed {base_seed}: a hunt in {count} scenarios{before}");
+    eprintln!("base seed {base_seed}: a hunt in {}{before}", counted(count, "scenario"));
     Ok(explorer.run(arguments))
 }
 

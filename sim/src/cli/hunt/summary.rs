@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use squall_checkers::printable::counted;
 use serde::Serialize;
 
 use super::state::HuntState;
@@ -129,7 +130,7 @@ impl HuntSummary {
     pub fn excuse(&mut self, known: &BTreeMap<String, String>) -> Vec<String> {
         let excused = Vec::from_iter(self.causes.extract_if(.., |found| known.contains_key(&found.cause)));
         let runs = excused.iter().fold(0, |sum: u64, found| sum.saturating_add(found.runs));
-        let hiding = format!("{runs} of {} runs ended at a known cause, which may hide other bugs", self.runs);
+        let hiding = format!("{runs} of {} ended at a known cause, which may hide other bugs", counted(self.runs, "run"));
         let lines = excused.iter().map(|found| format!("known from {}: {}", known[&found.cause], found.cause));
         lines.chain((runs > self.runs / 2).then_some(hiding)).collect()
     }
@@ -148,7 +149,7 @@ impl HuntSummary {
         let names: Vec<_> = self.results.iter().map(|result| shown::name(&result.name)).collect();
         let mut out = self.table(is_verbose);
         // Writing into a string cannot fail.
-        let _ = writeln!(out, "{marks} marks were reached, in {} CPU", brief::times(&Seconds(*cpu_ns).to_string()));
+        let _ = writeln!(out, "the hunt reached {}, in {} CPU", counted(*marks, "mark"), brief::times(&Seconds(*cpu_ns).to_string()));
         // The pairs are those of the engine's features.
         if !crate::cli::program::program().system.has_programs() {
             out += &self.describe_pairs();
@@ -200,11 +201,11 @@ impl HuntSummary {
 
     fn describe_pairs(&self) -> String {
         let Self { met_pairs, unmet_pairs, unused, .. } = self;
-        let mut out = format!("{met_pairs} pairs of settings and faults met in a run, {} never met\n", unmet_pairs.len());
+        let mut out = format!("{} of settings and faults met in a run, {} never met\n", counted(*met_pairs, "pair"), unmet_pairs.len());
         // Writing into a string cannot fail.
         unmet_pairs.iter().take(NAMED_MAX).for_each(|[one, other]| _ = writeln!(out, "  {one} and {other}"));
         if !unused.is_empty() {
-            let _ = writeln!(out, "{} were in no run: {}", unused.len(), unused[..unused.len().min(NAMED_MAX)].join(", "));
+            let _ = writeln!(out, "no run had {} of the settings and faults: {}", unused.len(), unused[..unused.len().min(NAMED_MAX)].join(", "));
         }
         if unmet_pairs.len().max(unused.len()) > NAMED_MAX {
             out += "  --json names them all\n";
@@ -252,6 +253,6 @@ fn failures(findings: &Findings) -> String {
     let first: Vec<_> = causes.iter().take(CAUSES_MAX).map(|(Reverse(runs), cause)| format!("{runs} x {cause}")).collect();
     match causes.len() {
         0 => "no failure".to_owned(),
-        count => format!("{} failures of {count} causes: {}", findings.failed(), first.join("; ")),
+        count => format!("{} of {}: {}", counted(findings.failed(), "failure"), counted(count, "cause"), first.join("; ")),
     }
 }

@@ -111,7 +111,7 @@ fn crash_points_show_a_missing_sync_of_a_folder() {
 #[test]
 fn seeds_repeat_across_processes_and_jobs() {
     let Some(folder) = with("counter", "seeds") else { return };
-    let seeds = if std::env::var_os("SQUALL_NIGHTLY").is_some() { 1_000 } else { 4 };
+    let seeds = if squall_effort::is_nightly() { 1_000 } else { 4 };
     let programs = format!("--node './counter serve well' {CLIENT}");
     let all =
         expect(&folder, &format!("run programs/short --seeds {seeds} --jobs 3 --json --history-out all {programs}"), 0, "pass");
