@@ -9,8 +9,17 @@ use std::path::{Path, PathBuf};
 use std::{env, fs};
 
 /// The sources that decide what a run does.
-const SOURCES: [&str; 7] =
-    ["raft/src", "checkers/src", "sim/entropy/src", "sim/language/src", "sim/core/src", "sim/linux/src", "sim/src"];
+const SOURCES: [&str; 9] = [
+    "raft/src",
+    "checkers/src",
+    "sim/entropy/src",
+    "sim/language/src",
+    "sim/core/src",
+    "sim/handles/src",
+    "sim/harness/src",
+    "sim/linux/src",
+    "sim/src",
+];
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=scenarios");

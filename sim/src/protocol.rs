@@ -44,13 +44,13 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 #[doc(inline)]
 pub use squall_checkers::history::Outcome;
-use squall_core::systems::application::Value;
+use squall_harness::application::Value;
 #[doc(inline)]
-pub use squall_core::systems::protocol::{
+pub use squall_harness::protocol::{
     Answer, Call, Capability, Id, Ids, Io, Operation, Order, Protocol, Replica, Reports, Request, RoleKind, Serves, Store,
     system, tasks,
 };
-use squall_core::systems::protocol::{Requests, Rules, Workload, guarded};
+use squall_harness::protocol::{Requests, Rules, Workload, guarded};
 
 use crate::Draw;
 

@@ -87,7 +87,13 @@ pub fn seeds(low: u64, full: u64) -> Range<u64> {
 /// The settings of a property test with this many cases at full effort.
 #[must_use]
 pub fn cases(full: u32) -> Config {
-    Config { cases: pick(full.div_ceil(LOW_SHARE), full), rng_seed: RngSeed::Fixed(seed()), ..Config::default() }
+    Config { cases: pick(full.div_ceil(LOW_SHARE), full), ..seeded() }
+}
+
+/// The settings of a property test whose cases do not depend on the effort, such as one that must find a mutant.
+#[must_use]
+pub fn seeded() -> Config {
+    Config { rng_seed: RngSeed::Fixed(seed()), ..Config::default() }
 }
 
 /// Chooses a count or a stride by the effort.

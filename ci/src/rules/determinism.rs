@@ -53,10 +53,7 @@ const ALL_OF_A_RUN: &[Ban] = &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Ex
 const SCOPES: &[(&str, &[Ban])] = &[
     ("raft/src/server/", &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Runtime, Ban::Entropy, Ban::Outside]),
     ("raft/services/src/", &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Runtime, Ban::Entropy, Ban::Outside]),
-    (
-        "sim/core/src/systems/handle/",
-        &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Runtime, Ban::Entropy, Ban::Outside, Ban::Floats],
-    ),
+    ("sim/handles/src/", &[Ban::Unordered, Ban::Clock, Ban::Threads, Ban::Runtime, Ban::Entropy, Ban::Outside, Ban::Floats]),
     ("raft/src/", ALL_OF_A_RUN),
     ("checkers/src/", ALL_OF_A_RUN),
 ];
@@ -67,18 +64,14 @@ pub type Edge = (&'static str, &'static [Ban], &'static str);
 /// All exceptions. The list should shrink, and each entry must still be needed.
 pub const EDGES: &[Edge] = &[
     ("raft/services/src/mutants.rs", &[Ban::Outside], "the variable that names a planted bug, in builds for tests only"),
-    ("sim/core/src/systems/application/value/write.rs", &[Ban::Floats], "a user's floats become texts, without arithmetic"),
+    ("sim/harness/src/application/value/write.rs", &[Ban::Floats], "a user's floats become texts, without arithmetic"),
     (
-        "sim/core/src/systems/application/value/read.rs",
+        "sim/harness/src/application/value/read.rs",
         &[Ban::Floats, Ban::Threads],
         "those texts become floats again; errors that serde drops are collected, during one call",
     ),
     ("sim/core/src/run/record/logs.rs", &[Ban::Threads], "a log line finds its node, during one call"),
-    (
-        "sim/core/src/systems/protocol/tasks.rs",
-        &[Ban::Threads],
-        "the free functions of a runtime find their node, during one call",
-    ),
+    ("sim/harness/src/protocol/tasks.rs", &[Ban::Threads], "the free functions of a runtime find their node, during one call"),
     (
         "raft/src/server/native/mod.rs",
         &[Ban::Clock, Ban::Runtime, Ban::Entropy, Ban::Outside],
@@ -105,7 +98,7 @@ pub const EDGES: &[Edge] = &[
     ),
     ("sim/core/src/systems/squall/madsim/mod.rs", &[Ban::Threads], "asks whether a panic unwinds past it"),
     ("sim/core/src/systems/squall/madsim/env.rs", &[Ban::Outside], "addresses of machines, which are names and no sockets"),
-    ("sim/core/src/systems/handle/calls/methods.rs", &[Ban::Outside], "its test reads the sources of the handle"),
+    ("sim/handles/src/calls/methods.rs", &[Ban::Outside], "its test reads the sources of the handle"),
     ("sim/src/campaign/sweep.rs", &[Ban::Threads], "threads between runs, never inside of one"),
     ("sim/core/src/runner/cpu.rs", &[Ban::Clock, Ban::Threads], "CPU time between runs, never inside of one"),
     ("sim/src/campaign/in_order.rs", &[Ban::Threads], "threads for whole runs, whose results are taken in a fixed order"),

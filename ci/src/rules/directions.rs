@@ -24,8 +24,10 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("sim/allocator", &[]),
     ("sim/entropy", &["squall-raft"]),
     ("sim/language", &["squall-raft", "squall-checkers", "squall-entropy"]),
-    ("sim/core/unit", BELOW_CORE),
-    ("sim/core", BELOW_CORE),
+    ("sim/core", &["squall-raft", "squall-checkers", "squall-entropy", "squall-language"]),
+    ("sim/handles", &["squall-raft", "squall-checkers", "squall-entropy", "squall-language", "squall-core"]),
+    ("sim/harness", BELOW_HARNESS),
+    ("sim/unit", BELOW_HARNESS),
     ("sim/linux", &["squall-raft", "squall-entropy", "squall-core"]),
     // Its tests name itself, to turn the harness on.
     (
@@ -38,6 +40,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "squall-entropy",
             "squall-language",
             "squall-core",
+            "squall-handles",
+            "squall-harness",
             "squall-linux",
             "squall-sim",
         ],
@@ -62,7 +66,8 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("ci", &[]),
 ];
 
-const BELOW_CORE: &[&str] = &["squall-raft", "squall-checkers", "squall-entropy", "squall-language"];
+const BELOW_HARNESS: &[&str] =
+    &["squall-raft", "squall-checkers", "squall-entropy", "squall-language", "squall-core", "squall-handles"];
 
 /// The seeds and the effort of tests. It depends on none of our crates, so the tests of each one may use it.
 const EFFORT: &str = "squall-effort";
@@ -121,7 +126,7 @@ fn allowed(folder: &str) -> Option<&'static [&'static str]> {
 }
 
 fn bound_to_sim(folder: &str, package: &str) -> bool {
-    !matches!(folder, "sim" | "sim/core" | "sim/core/unit") && ONLY_IN_SIM.contains(&package)
+    !matches!(folder, "sim" | "sim/core" | "sim/unit") && ONLY_IN_SIM.contains(&package)
 }
 
 fn expected(folder: &str, allowed: &[&str]) -> String {

@@ -40,6 +40,7 @@ const FILE_RULES: &[FileRule] = &[
     sources::is_short,
     sources::runs_its_tests,
     sources::seeds_its_property_tests,
+    sources::has_no_idle_assertions,
     sources::is_finished,
     sources::selects_in_order,
     determinism::is_deterministic,

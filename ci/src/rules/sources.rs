@@ -83,13 +83,26 @@ pub fn seeds_its_property_tests(file: &File) -> Vec<Finding> {
         return Vec::new();
     }
     let tokens = file.tokens().unwrap_or_default();
-    let is_seeded = |part| !find(part, "squall_effort : : cases").is_empty();
+    let is_seeded = |part| !find(part, "squall_effort : : cases|seeded").is_empty();
 
     let blocks = find(tokens, "proptest ! {").into_iter().filter(|at| !is_seeded(&tokens[*at..=closing(tokens, at + 2)]));
     let runners = find(tokens, "TestRunner : : new").into_iter().filter(|_| !is_seeded(tokens));
     let unseeded = blocks.chain(runners).chain(find(tokens, "TestRunner : : default"));
     let expected = "a configuration from `squall_effort::cases`";
     unseeded.map(|at| Finding::new(&file.path, tokens[at].line, "a property test with a random seed", expected)).collect()
+}
+
+/// Checks for debug assertions in the crates that the tests compile without them.
+#[must_use]
+pub fn has_no_idle_assertions(file: &File) -> Vec<Finding> {
+    const WITHOUT: [&str; 4] = ["checkers/src/", "sim/core/src/", "sim/handles/src/", "sim/harness/src/"];
+    if !file.has_extension("rs") || !WITHOUT.iter().any(|folder| file.path.starts_with(folder)) {
+        return Vec::new();
+    }
+    let tokens = file.tokens().unwrap_or_default();
+    let starts = find(tokens, "debug_assert|debug_assert_eq|debug_assert_ne !").into_iter();
+    let expected = "`assert!`, because no simulated run has the debug assertions of this crate";
+    starts.map(|at| Finding::new(&file.path, tokens[at].line, format!("`{}!`", tokens[at].text), expected)).collect()
 }
 
 /// Checks that no source contains a placeholder for missing code.

@@ -1,4 +1,4 @@
-//! The simulator knows the nodes of our engine only in its systems `squall` and `handle`. Everything else there works for any system.
+//! The simulator knows the nodes of our engine only as bare nodes, as handles, and below an application. Everything else there works for any system.
 //!
 //! Not here: the directions between crates ([`super::directions`]).
 
@@ -15,8 +15,9 @@ const SHARED_NAMES: &[&str] = &["RoleKind", "Configuration", "ConfigurationError
 /// The sources that may know the engine, by the start of their paths, each with its reason.
 const EXCEPTIONS: &[(&str, &str)] = &[
     ("sim/core/src/systems/squall/", "the engine as a system"),
-    ("sim/core/src/systems/handle/", "the handle as a system"),
-    ("sim/core/src/systems/application/", "a user's state machine runs on the engine"),
+    ("sim/handles/src/", "the handle as a system"),
+    ("sim/harness/src/application/", "a user's state machine runs on the engine"),
+    ("sim/src/campaign/bundled.rs", "chooses between bare nodes and handles"),
     ("sim/src/harness/", "the test target of that state machine"),
     ("sim/core/src/deprecated.rs", "released names"),
     ("sim/language/src/scenario/engine.rs", "scenario files have the engine's settings"),

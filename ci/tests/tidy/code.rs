@@ -58,6 +58,13 @@ fn property_tests_take_their_seed_from_one_place() {
 }
 
 #[test]
+fn a_debug_assertion_stands_only_where_it_is_compiled() {
+    let code = "fn f() {\n    debug_assert!(true);\n    assert!(true);\n}\n";
+    assert_eq!(lines(sources::has_no_idle_assertions, "sim/core/src/events.rs", code), [2]);
+    assert_eq!(lines(sources::has_no_idle_assertions, CORE, code), NONE);
+}
+
+#[test]
 fn nothing_is_left_for_later() {
     let bad = "fn f() {\n    todo!();\n    unimplemented! (\"x\");\n    std::dbg!(1);\n}\n";
     assert_eq!(lines(sources::is_finished, CORE, bad), [2, 3, 4]);

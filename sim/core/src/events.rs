@@ -112,10 +112,10 @@ impl Queue {
     #[inline]
     pub(crate) fn push(&mut self, at_ns: u64, tie: u64, what: What) -> Ticket {
         self.sequence += 1;
-        debug_assert!(self.sequence <= SEQUENCE_MASK);
+        assert!(self.sequence <= SEQUENCE_MASK);
         let order = (tie << SEQUENCE_BITS) | self.sequence;
         let bucket = at_ns >> BUCKET_BITS;
-        debug_assert!(bucket >= self.first, "time runs backwards");
+        assert!(bucket >= self.first, "time runs backwards");
         if bucket - self.first < BUCKETS as u64 {
             self.push_near(at_ns, order, what);
         } else {
@@ -228,7 +228,7 @@ impl<T> Slab<T> {
     pub(crate) fn insert_with(&mut self, make: impl FnOnce() -> T) -> u32 {
         if let Some(slot) = self.free.pop() {
             let place = &mut self.slots[slot as usize];
-            debug_assert!(place.is_none());
+            assert!(place.is_none());
             std::mem::forget(place.replace(make())); // Skips the drop of the old value, which is always `None`.
             return slot;
         }

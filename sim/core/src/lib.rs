@@ -1,4 +1,4 @@
-//! The simulated world, the systems under test, and single runs of them.
+//! The simulated world, single runs in it, and the engine's bare nodes as a system under test.
 //!
 //! This crate is an inner part of `squall-sim`, whose paths are the public ones. It is optimised, because campaigns spend their
 //! time here. Generic code is compiled by the crate that names its types, so each bundled system leaves as a trait object.
@@ -46,5 +46,3 @@ mod deprecated;
 
 use squall_entropy as entropy;
 use squall_language::{extras, plan, scenario};
-#[cfg(feature = "harness")]
-use systems::protocol;

@@ -5,9 +5,9 @@
 use std::sync::Arc;
 
 use squall_checkers::violation::Property;
-use squall_core::systems::key_value;
 use squall_raft::mutants::Mutant;
 
+use super::key_value;
 use super::single::How;
 use super::sweep::cpu_ns;
 use super::turns::{Turns, has_handles};

@@ -2,6 +2,7 @@
 //!
 //! The result of a seed depends neither on the number of workers nor on other runs. Begin with [`sweep::Sweep`].
 
+mod bundled;
 #[doc(hidden)]
 pub mod cause;
 #[cfg(feature = "cli")]
@@ -25,11 +26,11 @@ pub mod tally;
 pub mod turns;
 pub(crate) mod vacuity;
 
+#[doc(hidden)]
+pub use self::bundled::key_value;
 pub(crate) use squall_core::runner::system;
 #[doc(hidden)]
 pub use squall_core::runner::{crashpoints, determinism, meter, panics, single};
-#[doc(hidden)]
-pub use squall_core::systems::key_value;
 
 /// The verdict on a run or a scenario.
 pub mod verdict {

@@ -10,10 +10,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 #[doc(hidden)]
 pub use squall_core::runner::cpu::{cpu_ns, process_cpu_ns};
-use squall_core::systems::{handle, key_value};
 
 use squall_core::runner::single::Answers;
 
+use super::key_value;
 use super::panics;
 use super::single::{How, Judged, Ran};
 use super::system::AnySystem;
@@ -405,7 +405,7 @@ impl Parts {
         let (named, mut tally) = (sweep.scenarios.get(at)?, self.tallies.get(at)?.clone());
         if self.has_handles && named.scenario.has_handles() {
             tally.close(&named.scenario, &[]);
-            tally.excused.extend(named.scenario.sometimes.iter().filter(|mark| handle::UNSEEN_MARKS.contains(mark)));
+            tally.excused.extend(named.scenario.sometimes.iter().filter(|mark| squall_handles::UNSEEN_MARKS.contains(mark)));
         } else {
             tally.close(&named.scenario, &[sweep.how.arena.cannot(), &self.cannot, &[Capability::Deployment]].concat());
         }

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use squall_checkers::printable::counted;
 use serde::Serialize;
+use squall_checkers::printable::counted;
 use squall_raft::mutants::Mutant;
 
 use super::arguments::{Bugs, Hunt};

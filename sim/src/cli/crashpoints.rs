@@ -2,10 +2,10 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use squall_core::runner::verdict::headline;
-use squall_checkers::printable::counted;
 use serde::Serialize;
+use squall_checkers::printable::counted;
 use squall_checkers::violation::Violation;
+use squall_core::runner::verdict::headline;
 
 use super::arguments::Crashpoints;
 use super::interrupt::{self, Ended};

@@ -9,8 +9,8 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use squall_checkers::printable::counted;
 use serde::Serialize;
+use squall_checkers::printable::counted;
 
 use super::aftermath::{Aftermath, print_in_ci};
 use super::program::program;

@@ -1,12 +1,12 @@
 //! The system that this process tests. `squall` tests the key-value store, and a user's test target tests the user's system.
 
-use squall_core::systems::key_value;
 use std::ffi::OsString;
 use std::path::Path;
 use std::sync::OnceLock;
 
 use clap::Parser as _;
 
+use crate::campaign::key_value;
 use crate::campaign::system::{AnySystem, Named};
 use crate::extras::ScenarioExtras;
 use crate::programs::{self, Options};

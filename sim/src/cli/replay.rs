@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
-use squall_checkers::printable::counted;
 use serde::Serialize;
+use squall_checkers::printable::counted;
 
 use super::arguments::Replay;
 use super::program::program;

@@ -35,8 +35,10 @@ pub(super) fn whole(scenarios: &[Named], report: &Report, is_verbose: bool) -> S
     }
     let ran = Vec::from_iter(report.tallies.iter().filter(|tally| tally.runs > 0));
     let passed = ran.iter().filter(|tally| tally.verdict.is_none_or(|verdict| verdict.code() == 0)).count();
-    let sentence =
-        format!("{passed} of {} passed. --verbose shows each one, with its coverage marks and notes.\n", counted(ran.len(), "scenario"));
+    let sentence = format!(
+        "{passed} of {} passed. --verbose shows each one, with its coverage marks and notes.\n",
+        counted(ran.len(), "scenario")
+    );
     table(by_folder(scenarios, report), report) + &arena(&[], report) + &left_out(report) + &sentence
 }
 
@@ -175,7 +177,10 @@ fn arena(scenarios: &[Named], report: &Report) -> String {
     out.push('\n');
     let bare: u64 = report.tallies.iter().filter_map(|tally| tally.inexpressible.get(HANDLES)).sum();
     if bare > 0 {
-        out += &format!("{bare} of {} had {BARE_NODES}\n", counted(report.tallies.iter().map(|tally| tally.runs).sum::<u64>(), "run"));
+        out += &format!(
+            "{bare} of {} had {BARE_NODES}\n",
+            counted(report.tallies.iter().map(|tally| tally.runs).sum::<u64>(), "run")
+        );
     }
     if report.arena != ArenaKind::World {
         let Traffic { connections, frames, bytes, reconnects } = traffic(report);

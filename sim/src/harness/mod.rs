@@ -13,8 +13,8 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 pub use self::programs::Programs;
-use squall_core::systems::application::{self, Actors, Rules, Value, Version};
-pub use squall_core::systems::application::{Context, Draw, Held, Owed, Sim, Testable};
+use squall_harness::application::{self, Actors, Rules, Value, Version};
+pub use squall_harness::application::{Context, Draw, Held, Owed, Sim, Testable};
 use squall_raft::server::handle::Replicated;
 use squall_raft::{ClusterClient, Failure, Machine, Raft};
 
@@ -119,7 +119,8 @@ impl<M: Testable> Storm<M> {
     }
 
     /// Tests each scenario with these seeds, instead of 20 random ones. `SQUALL_SEED` still sets the first seed, and
-    /// `SQUALL_SEEDS` their number. The commands of `squall` draw their own.
+    /// `SQUALL_SEEDS` their number. With fewer than 20, the retries of a record are shorter by the same share.
+    /// The commands of `squall` draw their own seeds.
     pub const fn seeds(mut self, seeds: Range<u64>) -> Self {
         self.seeds = Some(seeds);
         self

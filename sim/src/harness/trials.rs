@@ -9,8 +9,8 @@ use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, OnceLock, PoisonError};
 
-use squall_checkers::printable::counted;
 use libtest_mimic::{Arguments, Completion, Failed, Trial};
+use squall_checkers::printable::counted;
 use squall_ctl::shell;
 
 use crate::campaign::panics;
@@ -31,6 +31,9 @@ use crate::system::Cause;
 
 /// The most seeds of a scenario, because a test lists all of them first.
 const SEEDS_MAX: u64 = 1_000_000;
+
+/// The events for the retries of a record, for each seed of a scenario. The default of 20 seeds makes it a million.
+const RETRY_EVENTS: u64 = 50_000;
 
 /// Lines about records that did not simply replay. They follow the results, so that they break no line of those.
 static NOTES: Mutex<Vec<String>> = Mutex::new(Vec::new());
@@ -69,12 +72,14 @@ fn base_and_count(given: Option<Range<u64>>) -> Result<(u64, u64), String> {
 }
 
 fn trials(seeds: Option<Range<u64>>) -> Result<Vec<Trial>, String> {
+    // A target that names its seeds has chosen its effort.
+    let retried_seeds = seeds.as_ref().map_or(RUNS_FOR_MARKS, |seeds| seeds.end.saturating_sub(seeds.start).min(RUNS_FOR_MARKS));
     let (base, count) = base_and_count(seeds)?;
     let shrink = number("SQUALL_SHRINK")?.map_or(aftermath::SHRINK, |millions| u32::try_from(millions).unwrap_or(u32::MAX));
     let sources = (program().scenarios)().map_err(|error| error.to_string())?;
     let of_scenario = |source: Source| Trial::test(source.name.clone(), move || scenario(&source, base, count, shrink));
     let records = replay::files(Path::new(failures::OUT)).map_err(|error| format!("{}: {error}", failures::OUT))?;
-    let events = number("SQUALL_RETRY")?.unwrap_or(1).saturating_mul(1_000_000);
+    let events = number("SQUALL_RETRY")?.map_or(retried_seeds * RETRY_EVENTS, |millions| millions.saturating_mul(1_000_000));
     let of_record = |path: PathBuf| Trial::ignorable_test(path.display().to_string(), move || regression(&path, events, shrink));
     Ok(sources.into_iter().map(of_scenario).chain(records.into_iter().map(of_record)).collect())
 }

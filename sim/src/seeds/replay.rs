@@ -1,11 +1,11 @@
 //! Runs a record again and compares the result with the record.
 
-use squall_core::systems::key_value;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::record::{Record, Status, hex};
 use super::retry::{Retried, retry};
+use crate::campaign::key_value;
 use crate::campaign::single::{How, Judged};
 use crate::campaign::system::AnySystem;
 use crate::run::settings::SettingsError;

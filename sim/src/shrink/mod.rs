@@ -15,8 +15,8 @@ mod times;
 
 use std::fmt;
 
-use squall_checkers::printable::counted;
 use serde::Serialize;
+use squall_checkers::printable::counted;
 use squall_checkers::violation::Property;
 
 pub(crate) use self::search::{Found, Search};
@@ -47,7 +47,8 @@ pub(crate) struct Size {
 impl fmt::Display for Size {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { nodes, faults, operations, messages } = *self;
-        let parts = [counted(nodes, "node"), counted(faults, "fault"), counted(operations, "operation"), counted(messages, "message")];
+        let parts =
+            [counted(nodes, "node"), counted(faults, "fault"), counted(operations, "operation"), counted(messages, "message")];
         f.write_str(&parts.join(", "))
     }
 }

@@ -1,7 +1,7 @@
 //! The data of a machine outside of its folder: a user's stores, the files of a state machine, and the file `peers`.
 //!
 //! They belong to the disk, so they are copied, moved and wiped with it. A process changes them directly, because the calls of
-//! a store block. Not here: the time and the faults of those calls (`systems::handle::host`).
+//! a store block. Not here: the time and the faults of those calls (`squall_handles::host`).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};

@@ -180,7 +180,7 @@ impl Device {
 
     #[doc(hidden)]
     pub fn begin_boot(&mut self, boot: u32) {
-        debug_assert!(self.queue.is_empty());
+        assert!(self.queue.is_empty());
         self.next = Stamp { boot, ordinal: 0 };
         (self.done, self.break_before, self.executed_at_crash) = (0, None, None);
     }

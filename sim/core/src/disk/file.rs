@@ -293,7 +293,7 @@ impl File {
         // Forgotten edits are in neither image.
         let is_in_both = |edit: &Pending<Edit>| edit.hold == Hold::Forgotten || edit.on_media && edit.promised;
         if self.parted.is_some() && !self.scarred && self.edits.iter().all(is_in_both) {
-            debug_assert!(self.parted.as_ref().is_some_and(|parted| parted.same(&self.media)), "images that agree are equal");
+            assert!(self.parted.as_ref().is_some_and(|parted| parted.same(&self.media)), "images that agree are equal");
             self.parted = None;
         }
     }

@@ -14,7 +14,8 @@
 //! Not here: the timing of operations (`device`), their faults (`fault`), and the sharing of pages between clones
 //! (`content`). Read next: `file`.
 
-pub(crate) mod annex;
+#[doc(hidden)]
+pub mod annex;
 mod content;
 mod damage;
 #[doc(hidden)]
@@ -93,7 +94,8 @@ pub struct Disk {
     capacity_bytes: Option<u64>,
     /// The first byte that the last sync changed in its file.
     synced_from: u64,
-    pub(crate) annex: annex::Annex,
+    #[doc(hidden)]
+    pub annex: annex::Annex,
     /// Set if its names stand for nested folders.
     tree: Option<tree::FileSystem>,
 }
@@ -163,12 +165,14 @@ impl Disk {
     }
 
     /// Cuts the power of a disk without a device. No unsynced change survives.
-    pub(crate) fn lose_unsynced(&mut self) {
+    #[doc(hidden)]
+    pub fn lose_unsynced(&mut self) {
         self.lose_power(0, &|_, _, _| 0);
     }
 
     /// A copy that is never full.
-    pub(crate) fn with_room(&self) -> Self {
+    #[doc(hidden)]
+    pub fn with_room(&self) -> Self {
         Self { capacity_bytes: None, ..self.clone() }
     }
 

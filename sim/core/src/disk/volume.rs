@@ -40,13 +40,15 @@ impl Volume {
     }
 
     /// Leaves room for so many more bytes.
-    pub(crate) fn fill(&self, free_bytes: u64) {
+    #[doc(hidden)]
+    pub fn fill(&self, free_bytes: u64) {
         let disk = &mut self.content().0;
         disk.capacity_bytes = Some(disk.used_bytes() + free_bytes);
     }
 
     /// Changes one byte or a run of bytes, from one that is not zero on. Returns `None` if there is none.
-    pub(crate) fn rot(&mut self, draws: &mut Stream) -> Option<()> {
+    #[doc(hidden)]
+    pub fn rot(&mut self, draws: &mut Stream) -> Option<()> {
         let Ok(DiskReply::Files(files)) = self.execute(&DiskOp::List) else { return None };
         let read = |(file, len): (FileName, u64)| match self.execute(&DiskOp::Read { file: file.clone(), offset: 0, len }) {
             Ok(DiskReply::Bytes(bytes)) => Some((file, bytes)),

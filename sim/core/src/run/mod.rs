@@ -16,18 +16,21 @@
 
 mod alarms;
 pub mod clients;
-pub(crate) mod context;
+#[doc(hidden)]
+pub mod context;
 mod crash;
 #[doc(hidden)]
 pub mod disorder;
 mod excluded;
 pub mod faults;
-pub(crate) mod options;
+#[doc(hidden)]
+pub mod options;
 pub(crate) mod phases;
 #[doc(hidden)]
 pub mod record;
 pub mod settings;
-pub(crate) mod sight;
+#[doc(hidden)]
+pub mod sight;
 mod tried;
 
 pub use self::clients::{live, subject};

@@ -19,7 +19,8 @@ const PARTS: u32 = 120;
 
 /// The result of work on its own thread.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Ended<T> {
+#[doc(hidden)]
+pub enum Ended<T> {
     /// The work is done.
     Done(T),
     /// The thread ended without a result.
@@ -34,7 +35,8 @@ pub(super) fn apart<T: Send + 'static>(limit: Duration, work: impl FnOnce() -> T
 }
 
 /// As [`apart`], but it asks after each period whether the work hangs.
-pub(crate) fn until<T: Send + 'static>(
+#[doc(hidden)]
+pub fn until<T: Send + 'static>(
     period: Duration,
     mut hangs: impl FnMut() -> bool,
     work: impl FnOnce() -> T + Send + 'static,

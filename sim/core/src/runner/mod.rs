@@ -2,7 +2,8 @@
 //!
 //! Read next: [`system`], the trait object by which the program reaches them; [`single`], the verdict of a seed.
 
-pub(crate) mod apart;
+#[doc(hidden)]
+pub mod apart;
 pub mod cpu;
 pub mod crashpoints;
 pub mod determinism;

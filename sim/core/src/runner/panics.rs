@@ -11,7 +11,8 @@ use std::sync::{Mutex, PoisonError};
 use std::thread::ThreadId;
 
 /// A panic that was caught.
-pub(crate) struct Panic {
+#[doc(hidden)]
+pub struct Panic {
     pub message: String,
     /// The file and the line. A panic that the simulator raises for a user's code has none.
     pub place: Option<String>,
@@ -49,7 +50,8 @@ pub fn keep_quiet() {
 }
 
 /// Does some work, and then passes on any panic that the work has caught. The driver catches those of a state machine, for example.
-pub(crate) fn without_catching(work: impl FnOnce()) {
+#[doc(hidden)]
+pub fn without_catching(work: impl FnOnce()) {
     let before = COUNT.load(Ordering::Relaxed);
     work();
     let is_mine = || LAST.lock().unwrap_or_else(PoisonError::into_inner).iter().any(|(thread, _)| *thread == this_thread());
@@ -71,8 +73,8 @@ fn portable(file: &str) -> &str {
 }
 
 /// Unwinds with this message as it stands, without the place of the call.
-#[cfg(feature = "harness")]
-pub(crate) fn raise(message: String) -> ! {
+#[doc(hidden)]
+pub fn raise(message: String) -> ! {
     Panic { message, place: None }.raise()
 }
 

@@ -44,10 +44,10 @@ followers! {
     Glance(Glance): "Looks at all nodes after a number of steps.",
 }
 
-#[cfg(feature = "harness")]
 impl Follower {
     /// Returns whether it shows the states of nodes.
-    pub(crate) fn wants_states(&self) -> bool {
+    #[doc(hidden)]
+    pub fn wants_states(&self) -> bool {
         matches!(self, Self::Glance(_)) || matches!(self, Self::Chronicle(chronicler) if chronicler.with_states)
     }
 }

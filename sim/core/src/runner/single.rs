@@ -97,8 +97,8 @@ impl Ran {
     }
 
     /// A run that has not ended.
-    #[cfg(feature = "harness")]
-    pub(crate) fn left(plan: Arc<Plan>, how: How, caught: &Caught) -> Self {
+    #[doc(hidden)]
+    pub fn left(plan: Arc<Plan>, how: How, caught: &Caught) -> Self {
         let failure = verdict::of_violation(&plan.expect, caught);
         Self::new(plan, how, None, failure)
     }
@@ -147,12 +147,8 @@ pub fn judge<S: System>(plan: Arc<Plan>, subject: &S, how: How) -> Result<Judged
 
 /// As [`judge`]. Calls `failed` for a failure, before the second run begins that writes the evidence.
 #[inline(never)]
-pub(crate) fn judge_telling<S: System>(
-    plan: Arc<Plan>,
-    subject: &S,
-    how: How,
-    failed: &dyn Fn(&Ran),
-) -> Result<Ran, SettingsError> {
+#[doc(hidden)]
+pub fn judge_telling<S: System>(plan: Arc<Plan>, subject: &S, how: How, failed: &dyn Fn(&Ran)) -> Result<Ran, SettingsError> {
     let Attempt { came_to, tried, cpu_ns_apart, moments, .. } = attempt(&plan, subject, how, None, Box::new(()))?;
     let (hangs, (failure, wrong_at_ns)) = (matches!(came_to, CameTo::Nothing), came_to.failure(&plan, moments));
     let mut ran = Ran { tried, ..Ran::new(plan, how, came_to.outcome(), failure) };

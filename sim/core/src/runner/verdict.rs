@@ -181,7 +181,8 @@ pub fn against(expect: &Expect, did: Did<'_>) -> Option<Failure> {
 }
 
 /// As [`against`], for a run with a violation. Also returns the cause of the failure.
-pub(crate) fn of_violation(expect: &Expect, Caught { violation, cause }: &Caught) -> Option<(Failure, Cause)> {
+#[doc(hidden)]
+pub fn of_violation(expect: &Expect, Caught { violation, cause }: &Caught) -> Option<(Failure, Cause)> {
     let failure = against(expect, Did::Violated(violation))?;
     let cause = match failure.property == cause.property {
         true => cause.clone(),

@@ -11,7 +11,7 @@ use squall_checkers::violation::{Property, Violation};
 use super::Template;
 
 /// The name of the check of the clients' history.
-pub(crate) const HISTORY: &str = "history";
+pub const HISTORY: &str = "history";
 
 /// A failure without everything that differs from run to run. Its text is its name in summaries and in the state of a hunt.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,7 +90,7 @@ impl Cause {
     }
 
     /// Returns whether the check of the clients' history has found it.
-    pub(crate) fn is_in_history(&self) -> bool {
+    pub fn is_in_history(&self) -> bool {
         self.check.as_deref() == Some(HISTORY)
     }
 }
@@ -138,7 +138,7 @@ impl WrongAnswer {
 }
 
 /// The first word of an operation's text, which leaves out its keys and values. A path counts as one word.
-pub(crate) fn name_of(text: &str) -> Option<String> {
+pub fn name_of(text: &str) -> Option<String> {
     let mut words = text.split(|sign: char| !sign.is_alphabetic() && !matches!(sign, '_' | ':'));
     words.find_map(|word| Some(word.trim_matches(':')).filter(|word| !word.is_empty())).map(|word| format!("`{word}`"))
 }
@@ -146,7 +146,9 @@ pub(crate) fn name_of(text: &str) -> Option<String> {
 /// A violation with its cause. It is boxed, so that a check which finds nothing returns one word.
 #[derive(Clone, Debug)]
 pub struct Caught {
+    /// The description for people.
     pub violation: Box<Violation>,
+    /// The key by which hunts group it.
     pub cause: Cause,
 }
 

@@ -6,15 +6,17 @@ use squall_checkers::violation::Violation;
 
 /// The moment and the node of a fact.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct At {
+pub struct At {
+    /// The virtual time.
     pub ns: u64,
     /// The number of the event in the trace.
     pub event: u64,
+    /// The node at which it happened.
     pub node: u64,
 }
 
 /// Judges the facts of a run in their order. `K` is the knowledge that the checks of one list share.
-pub(crate) trait Check<F, K> {
+pub trait Check<F, K> {
     /// Notes a fact, and returns the violation that it reveals.
     fn judge(&mut self, at: At, fact: F, known: &K) -> Option<Box<Violation>>;
 }
@@ -24,7 +26,7 @@ macro_rules! checks {
     ($(#[$doc:meta])* $list:ident judge $fact:ty, knowing $known:ty { $($name:ident: $check:ty,)+ }) => {
         $(#[$doc])*
         #[derive(Clone, Debug)]
-        pub(crate) struct $list {
+        pub struct $list {
             $(pub $name: $check,)+
         }
 

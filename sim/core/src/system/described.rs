@@ -19,7 +19,7 @@ pub struct View {
 
 impl View {
     /// Adds the text of a user's state, if there is one.
-    pub(crate) fn with_state(mut self, state: Option<String>) -> Self {
+    pub fn with_state(mut self, state: Option<String>) -> Self {
         if let Some(state) = state {
             self.lines.push(format!("has the state {state}"));
             self.fields["state"] = state.into();

@@ -22,9 +22,10 @@ use squall_raft::process::Process;
 use squall_raft::types::NodeId;
 
 pub use self::caller::{Asked, Begin, Caller, Next, Turn};
-pub use self::cause::{Answerer, Cause, Symptom, WrongAnswer};
-pub(crate) use self::cause::{Caught, HISTORY, name_of};
-pub(crate) use self::check::{At, Check, checks};
+pub use self::cause::{Answerer, Caught, Cause, HISTORY, Symptom, WrongAnswer, name_of};
+
+pub(crate) use self::check::checks;
+pub use self::check::{At, Check};
 pub use self::described::{Described, Gist, Meaning, Question, Reported, View, Waits};
 pub use self::hooks::{Hooks, Notice, Proposal, Standing};
 pub use self::survey::{Facts, Survey};
@@ -51,7 +52,7 @@ pub type ReplyOf<S> = <<S as System>::Process as Process>::Reply;
 pub type Watcher<'a, S> = dyn Observer<<S as System>::Process> + 'a;
 
 /// An operation in a model's words, behind its key.
-pub(crate) fn words_of<M: Model>(model: &M, input: &M::Input, output: Option<&M::Output>) -> String {
+pub fn words_of<M: Model>(model: &M, input: &M::Input, output: Option<&M::Output>) -> String {
     let (key, what) = (model.describe_key(&model.partition_key(input)), model.describe(input, output));
     let what = what.trim_end_matches(" -> unknown");
     if key.is_empty() { what.to_owned() } else { format!("{key} {what}") }

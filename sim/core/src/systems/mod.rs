@@ -1,17 +1,8 @@
-//! The systems that a run can test: our engine as bare nodes ([`squall`]) or as handles ([`handle`]), a user's application on it, and a
-//! user's protocol. `raft` has the checks for any Raft.
+//! Our engine's bare nodes as a system under test ([`squall`]), and the checks for any Raft ([`raft`]).
 //!
-//! Not here: the trait that they implement ([`crate::system`]).
+//! Not here: the trait that systems implement ([`crate::system`]). Handles are in `squall-handles`, and users' systems in
+//! `squall-harness`.
 
-#[cfg(feature = "harness")]
-pub mod application;
-mod bundled;
-#[cfg(feature = "harness")]
-mod guard;
-pub mod handle;
-#[cfg(feature = "harness")]
-pub mod protocol;
-pub(crate) mod raft;
+#[doc(hidden)]
+pub mod raft;
 pub mod squall;
-
-pub use self::bundled::key_value;

@@ -130,7 +130,7 @@ impl<P: Process> World<P> {
     /// Carries out the next event.
     pub fn step(&mut self, observer: &mut impl Observer<P>) -> Step<P::Reply> {
         while let Some(event) = self.queue.pop() {
-            debug_assert!(event.at_ns >= self.now_ns);
+            assert!(event.at_ns >= self.now_ns);
             self.now_ns = event.at_ns;
             let happened = match event.what {
                 What::Deliver(slot) => self.deliver(slot, observer),

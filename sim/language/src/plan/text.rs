@@ -4,8 +4,8 @@
 
 use std::fmt::Write as _;
 
-use squall_checkers::printable::counted;
 use serde::Serialize;
+use squall_checkers::printable::counted;
 
 use super::{Client, Expected, Op, Operation, Plan, Value, written};
 use crate::erased;

@@ -4,8 +4,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use squall_checkers::printable::counted;
 use serde::Serialize;
+use squall_checkers::printable::counted;
 
 use super::state::HuntState;
 use crate::campaign::exploration::{Exploration, Explored, RUNS_TO_MISS};
@@ -149,7 +149,8 @@ impl HuntSummary {
         let names: Vec<_> = self.results.iter().map(|result| shown::name(&result.name)).collect();
         let mut out = self.table(is_verbose);
         // Writing into a string cannot fail.
-        let _ = writeln!(out, "the hunt reached {}, in {} CPU", counted(*marks, "mark"), brief::times(&Seconds(*cpu_ns).to_string()));
+        let _ =
+            writeln!(out, "the hunt reached {}, in {} CPU", counted(*marks, "mark"), brief::times(&Seconds(*cpu_ns).to_string()));
         // The pairs are those of the engine's features.
         if !crate::cli::program::program().system.has_programs() {
             out += &self.describe_pairs();
@@ -201,11 +202,17 @@ impl HuntSummary {
 
     fn describe_pairs(&self) -> String {
         let Self { met_pairs, unmet_pairs, unused, .. } = self;
-        let mut out = format!("{} of settings and faults met in a run, {} never met\n", counted(*met_pairs, "pair"), unmet_pairs.len());
+        let mut out =
+            format!("{} of settings and faults met in a run, {} never met\n", counted(*met_pairs, "pair"), unmet_pairs.len());
         // Writing into a string cannot fail.
         unmet_pairs.iter().take(NAMED_MAX).for_each(|[one, other]| _ = writeln!(out, "  {one} and {other}"));
         if !unused.is_empty() {
-            let _ = writeln!(out, "no run had {} of the settings and faults: {}", unused.len(), unused[..unused.len().min(NAMED_MAX)].join(", "));
+            let _ = writeln!(
+                out,
+                "no run had {} of the settings and faults: {}",
+                unused.len(),
+                unused[..unused.len().min(NAMED_MAX)].join(", ")
+            );
         }
         if unmet_pairs.len().max(unused.len()) > NAMED_MAX {
             out += "  --json names them all\n";

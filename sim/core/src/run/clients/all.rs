@@ -21,7 +21,8 @@ pub struct Clients<S: System> {
     totals: Totals,
     pub(in crate::run) live: Option<Live<S::Spec>>,
     /// The nodes that they ask, in ascending order: all at first, and then the core. A system may name others.
-    pub(crate) asked: Vec<NodeId>,
+    #[doc(hidden)]
+    pub asked: Vec<NodeId>,
 }
 
 impl<S: System> Clients<S> {
@@ -71,17 +72,20 @@ impl<S: System> Clients<S> {
         }
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = &Client<S>> {
+    #[doc(hidden)]
+    pub fn iter(&self) -> impl Iterator<Item = &Client<S>> {
         self.list.iter()
     }
 
     /// The part of each client that its system defines.
-    pub(crate) fn callers_mut(&mut self) -> impl Iterator<Item = &mut S::Caller> {
+    #[doc(hidden)]
+    pub fn callers_mut(&mut self) -> impl Iterator<Item = &mut S::Caller> {
         self.list.iter_mut().map(|client| &mut client.shared.caller)
     }
 
     /// The finished operations.
-    pub(crate) const fn history(&self) -> &HistoryOf<S> {
+    #[doc(hidden)]
+    pub const fn history(&self) -> &HistoryOf<S> {
         &self.history
     }
 
@@ -90,7 +94,8 @@ impl<S: System> Clients<S> {
         self.sources.iter().flat_map(|sources| sources.iter())
     }
 
-    pub(crate) const fn totals(&self) -> &Totals {
+    #[doc(hidden)]
+    pub const fn totals(&self) -> &Totals {
         &self.totals
     }
 }

@@ -8,7 +8,8 @@ use squall_checkers::model::kv::{Input, Output};
 use crate::plan::{Expected, Op, Operation, Value};
 
 /// The input of an operation. `seen` is the value that its client last read or wrote at that key.
-pub(crate) fn input(operation: &Operation, seen: Option<&Bytes>) -> Input {
+#[doc(hidden)]
+pub fn input(operation: &Operation, seen: Option<&Bytes>) -> Input {
     let key = key_name(operation.key);
     match &operation.op {
         Op::Get => Input::Get { key },
@@ -27,7 +28,8 @@ pub(crate) fn input(operation: &Operation, seen: Option<&Bytes>) -> Input {
 }
 
 /// The value that a client has now seen at the key. `None` if this answer does not tell.
-pub(crate) fn seen(input: &Input, output: &Output) -> Option<Option<Bytes>> {
+#[doc(hidden)]
+pub fn seen(input: &Input, output: &Output) -> Option<Option<Bytes>> {
     match (input, output) {
         (Input::Get { .. }, Output::Value(value)) => Some(value.clone()),
         (Input::Put { value, .. }, _) => Some(Some(value.clone())),

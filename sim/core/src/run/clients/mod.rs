@@ -4,8 +4,10 @@
 //! set. It has a lane for each operation that it may have under way at the same time; most clients have one. Not here:
 //! the arena that carries requests, and the judgement. Read next: `lane.rs`, one operation, then [`crate::run::Run`].
 
-pub(crate) mod all;
-pub(crate) mod kv;
+#[doc(hidden)]
+pub mod all;
+#[doc(hidden)]
+pub mod kv;
 mod lane;
 pub mod live;
 
@@ -188,12 +190,14 @@ impl<S: System> Client<S> {
     }
 
     /// The part of the client that its system defines.
-    pub(crate) const fn caller(&self) -> &S::Caller {
+    #[doc(hidden)]
+    pub const fn caller(&self) -> &S::Caller {
         &self.shared.caller
     }
 
     /// Returns whether the client has begun all its operations, or was told to stop.
-    pub(crate) fn is_finished(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_finished(&self) -> bool {
         self.lanes.iter().all(Lane::is_finished)
     }
 

@@ -17,7 +17,8 @@ impl<S: System> Context<'_, S> {
     }
 
     /// True if progress can be demanded of a node: no fault in force holds it back, and its media are intact.
-    pub(crate) fn is_well(&self, hooks: &S::Hooks, node: NodeId) -> bool {
+    #[doc(hidden)]
+    pub fn is_well(&self, hooks: &S::Hooks, node: NodeId) -> bool {
         self.faults.is_well(node.0) && !self.is_damaged(hooks, node) && !hooks.is_excused(self, node)
     }
 
@@ -40,7 +41,8 @@ impl<S: System> Context<'_, S> {
 
     /// Returns the core, or ends the run as unavailable. All healthy nodes stand in for a core if the scenario itself states that the
     /// run progresses or stalls.
-    pub(crate) fn core_or_end(&mut self, hooks: &S::Hooks) -> Option<Vec<NodeId>> {
+    #[doc(hidden)]
+    pub fn core_or_end(&mut self, hooks: &S::Hooks) -> Option<Vec<NodeId>> {
         let is_well = |node: NodeId| self.is_well(hooks, node);
         let core = clique::core(&hooks.voters(self), is_well, |one, other| self.faults.are_linked(one.0, other.0));
         let core = core.filter(|core| hooks.has_enough(self, core));

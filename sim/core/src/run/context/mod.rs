@@ -37,7 +37,8 @@ pub struct Context<'a, S: System> {
     pub plan: &'a Plan,
     /// The system's observer.
     pub judge: &'a mut S::Judge,
-    pub(crate) clients: &'a mut Clients<S>,
+    #[doc(hidden)]
+    pub clients: &'a mut Clients<S>,
     arena: &'a mut dyn AnyArena<S::Process, S::Judge>,
     observer: &'a mut Watcher<'a, S>,
     phase: Phase,
@@ -97,17 +98,20 @@ impl<S: System> Context<'_, S> {
     }
 
     /// True if checks and marks are on.
-    pub(crate) fn has_checks(&self) -> bool {
+    #[doc(hidden)]
+    pub fn has_checks(&self) -> bool {
         self.judge.sight().watch.checks
     }
 
     /// True until the healing.
-    pub(crate) fn is_in_safety_phase(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_in_safety_phase(&self) -> bool {
         self.phase == Phase::Safety
     }
 
     /// The faults in force.
-    pub(crate) fn faults(&self) -> &Faults {
+    #[doc(hidden)]
+    pub fn faults(&self) -> &Faults {
         self.faults
     }
 
@@ -117,7 +121,8 @@ impl<S: System> Context<'_, S> {
     }
 
     /// The core and the times of the liveness phase.
-    pub(crate) fn healing(&self) -> &Healing {
+    #[doc(hidden)]
+    pub fn healing(&self) -> &Healing {
         self.healing
     }
 
@@ -127,12 +132,14 @@ impl<S: System> Context<'_, S> {
     }
 
     /// Ends the run with a violation that a check has found, unless it is over.
-    pub(crate) fn fail(&mut self, check: &str, violation: Box<Violation>) {
+    #[doc(hidden)]
+    pub fn fail(&mut self, check: &str, violation: Box<Violation>) {
         self.ended.get_or_insert_with(|| Ending::found_by(check, violation));
     }
 
     /// Adds to a failure of progress where it has stopped: the last entry that anyone has applied, and the state of each node.
-    pub(crate) fn with_states(&self, violation: Box<Violation>) -> Box<Violation> {
+    #[doc(hidden)]
+    pub fn with_states(&self, violation: Box<Violation>) -> Box<Violation> {
         let now = |node: u64, what: String| Evidence { event: self.arena.events(), at_ns: self.arena.now(), node, what };
         let last = self.judge.sight().applied_last.map(|(at_ns, node, index)| {
             now(node, format!("n{node} applied entry {index} at {}, and nobody has applied a later one", Seconds(at_ns)))

@@ -49,7 +49,8 @@ impl<S: System> Context<'_, S> {
 /// Processes.
 impl<S: System> Context<'_, S> {
     /// Starts a node, unless its system does so later.
-    pub(crate) fn start(&mut self, hooks: &mut S::Hooks, node: NodeId) {
+    #[doc(hidden)]
+    pub fn start(&mut self, hooks: &mut S::Hooks, node: NodeId) {
         if !hooks.agrees(self, Proposal::Start(node)) {
             return;
         }
@@ -70,7 +71,8 @@ impl<S: System> Context<'_, S> {
     }
 
     /// Kills a process. The page cache survives.
-    pub(crate) fn kill(&mut self, node: NodeId) {
+    #[doc(hidden)]
+    pub fn kill(&mut self, node: NodeId) {
         self.arena.kill(node, &mut Both::of(self.judge, self.observer));
     }
 
@@ -91,7 +93,8 @@ impl<S: System> Context<'_, S> {
     }
 
     /// Lets the supervisor forget the halts of a node whose disk was replaced.
-    pub(crate) fn forget_halts(&mut self, node: NodeId) {
+    #[doc(hidden)]
+    pub fn forget_halts(&mut self, node: NodeId) {
         self.supervisor.forget(node.0);
     }
 
@@ -115,7 +118,8 @@ impl<S: System> Context<'_, S> {
     }
 
     /// Gives a node a new, empty disk.
-    pub(crate) fn replace_disk(&mut self, node: NodeId) {
+    #[doc(hidden)]
+    pub fn replace_disk(&mut self, node: NodeId) {
         self.arena.inflict(node, u32::MAX, DiskFault::Replace, true, &mut Both::of(self.judge, self.observer));
     }
 
@@ -125,13 +129,15 @@ impl<S: System> Context<'_, S> {
     }
 
     /// Records a slip that has happened, or that the atlas has forbidden.
-    pub(crate) fn slipped(&mut self, node: NodeId, fault: u32, kind: SlipKind, happened: bool) {
+    #[doc(hidden)]
+    pub fn slipped(&mut self, node: NodeId, fault: u32, kind: SlipKind, happened: bool) {
         self.arena.inflict(node, fault, DiskFault::Slip(kind), happened, &mut Both::of(self.judge, self.observer));
         self.tried.note(fault, happened);
     }
 
     /// Takes the tail of latencies from the disks of the core.
-    pub(crate) fn end_slow_operations(&mut self) {
+    #[doc(hidden)]
+    pub fn end_slow_operations(&mut self) {
         let weather = DiskWeather { slow_ppm: 0, ..settings::disks(self.plan, self.plan.disk.fsync, false) };
         for node in self.healing.core.iter().filter(|_| self.plan.disk.slow_ppm > 0) {
             self.arena.set_disk_weather(*node, weather, &mut Both::of(self.judge, self.observer));

@@ -55,7 +55,8 @@ pub struct Faults {
     /// Nodes that faults have given a name.
     names: BTreeMap<String, u64>,
     /// The faults that have begun, in that order.
-    pub(crate) struck: Vec<Struck>,
+    #[doc(hidden)]
+    pub struck: Vec<Struck>,
     /// True after [`Self::reseed`].
     is_branch: bool,
 }
@@ -330,8 +331,8 @@ impl Faults {
     }
 
     /// True if a cut in force that does not flap drops all messages from one node to another.
-    #[cfg(feature = "harness")]
-    pub(crate) fn is_cut_for_good(&self, from: u64, to: u64) -> bool {
+    #[doc(hidden)]
+    pub fn is_cut_for_good(&self, from: u64, to: u64) -> bool {
         self.active.values().any(|active| matches!(&active.hit, Hit::Links(links) if links.contains(&(from, to))))
     }
 

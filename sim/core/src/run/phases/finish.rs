@@ -159,11 +159,8 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 }
 
 /// Searches a history for an order that a model allows.
-pub(crate) fn search<M: Model>(
-    model: &M,
-    operations: Vec<Operation<M::Input, M::Output>>,
-    search_max: u64,
-) -> Option<WrongAnswer> {
+#[doc(hidden)]
+pub fn search<M: Model>(model: &M, operations: Vec<Operation<M::Input, M::Output>>, search_max: u64) -> Option<WrongAnswer> {
     let history = match History::new(operations) {
         Ok(history) => history,
         Err(error) => {

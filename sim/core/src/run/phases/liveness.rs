@@ -34,7 +34,8 @@ use crate::plan::Plan;
 
 /// The core and the times of the liveness phase.
 #[derive(Clone, Debug)]
-pub(crate) struct Healing {
+#[doc(hidden)]
+pub struct Healing {
     /// The nodes that must make progress, in ascending order. Before the healing these are all nodes.
     pub core: Vec<NodeId>,
     /// The end of the safety phase.

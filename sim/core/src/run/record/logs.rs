@@ -38,8 +38,8 @@ impl Origin {
 
     /// Makes this the present origin until the result is dropped.
     #[inline(always)]
-    pub(crate) fn enter(self) -> Option<Entered> {
-        cfg!(feature = "harness").then(|| Entered(ORIGIN.replace(Some(self))))
+    pub(crate) fn enter(self) -> Entered {
+        Entered(ORIGIN.replace(Some(self)))
     }
 }
 
@@ -60,9 +60,6 @@ impl Drop for Entered {
 
 /// Does some work, during which [`take`] returns the lines. If it `passes_on`, the program's subscriber sees them, too.
 pub fn keeping<T>(passes_on: bool, work: impl FnOnce() -> T) -> T {
-    if !cfg!(feature = "harness") {
-        return work();
-    }
     let outer = if passes_on { dispatcher::get_default(Dispatch::clone) } else { Dispatch::none() };
     KEPT.set(Some(Lines::default()));
     let result = dispatcher::with_default(&Dispatch::new(Keeper(outer)), work);

@@ -196,7 +196,8 @@ const fn reason(why: DropReason) -> &'static str {
 }
 
 /// Bytes of a client as text. Long ones lose their middle, because their ends tell values apart.
-pub(crate) fn quoted(bytes: impl AsRef<[u8]>) -> String {
+#[doc(hidden)]
+pub fn quoted(bytes: impl AsRef<[u8]>) -> String {
     format!("\"{}\"", cut(&without_padding(&bytes.as_ref().escape_ascii().to_string()), PAYLOAD_SHOWN))
 }
 
@@ -248,7 +249,8 @@ impl fmt::Display for DiskOpText<'_> {
 }
 
 /// The nodes that an event is about, and its kind. A message is about both of its ends.
-pub(crate) fn about<P: Described>(event: &WorldEvent<'_, P>) -> ([Option<u64>; 2], &'static str) {
+#[doc(hidden)]
+pub fn about<P: Described>(event: &WorldEvent<'_, P>) -> ([Option<u64>; 2], &'static str) {
     let (one, other, kind) = match event {
         WorldEvent::Sent { from, to, message, .. }
         | WorldEvent::Delivered { from, to, message, .. }

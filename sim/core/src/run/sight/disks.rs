@@ -14,7 +14,8 @@ use crate::scenario::Mark;
 
 /// The records of all disks.
 #[derive(Clone, Debug)]
-pub(crate) struct Disks {
+#[doc(hidden)]
+pub struct Disks {
     nodes: Vec<Notes>,
     /// The number of faults that the atlas forbade, by kind.
     suppressed: BTreeMap<&'static str, u64>,

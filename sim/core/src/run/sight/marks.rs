@@ -13,7 +13,8 @@ use crate::scenario::Mark;
 
 /// The marks of one run.
 #[derive(Clone, Debug)]
-pub(crate) struct Marks {
+#[doc(hidden)]
+pub struct Marks {
     counts: BTreeMap<Mark, u64>,
     election_min_ns: u64,
     election_max_ns: u64,
@@ -32,7 +33,8 @@ pub(crate) struct Marks {
 
 /// The way in which a fault ended a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum End {
+#[doc(hidden)]
+pub enum End {
     /// It was killed.
     Killed,
     /// Its machine lost power.

@@ -27,21 +27,27 @@ use crate::world::WorldEvent;
 /// The facts of one run. Lists are emptied after each step.
 #[derive(Clone, Debug)]
 pub struct Sight {
-    pub(crate) watch: Watch,
-    pub(crate) cluster: Cluster,
-    pub(crate) marks: Marks,
-    pub(crate) disks: Disks,
+    #[doc(hidden)]
+    pub watch: Watch,
+    #[doc(hidden)]
+    pub cluster: Cluster,
+    #[doc(hidden)]
+    pub marks: Marks,
+    #[doc(hidden)]
+    pub disks: Disks,
     pub(crate) answerers: Answerers,
     /// The first violation.
     pub(crate) violation: Option<Box<Caught>>,
     /// Events for triggers, with their nodes. They are kept only if a fault waits for events.
     pub(crate) happened: Vec<((Event, &'static str), u64)>,
     /// Processes that have ended themselves, with the facts that may justify it.
-    pub(crate) halted: Vec<GaveUp>,
+    #[doc(hidden)]
+    pub halted: Vec<GaveUp>,
     /// Nodes that have read their disk.
     pub(crate) recovered: Vec<u64>,
     /// The highest entry that any node has applied: the time, the node that was first, and the index.
-    pub(crate) applied_last: Option<(u64, u64, u64)>,
+    #[doc(hidden)]
+    pub applied_last: Option<(u64, u64, u64)>,
 }
 
 impl Sight {
@@ -63,7 +69,8 @@ impl Sight {
 
     /// Keeps a violation, if it is the first one.
     #[inline]
-    pub(crate) fn found(&mut self, violation: Option<Box<Caught>>) {
+    #[doc(hidden)]
+    pub fn found(&mut self, violation: Option<Box<Caught>>) {
         if let Some(violation) = violation {
             self.violation.get_or_insert(violation);
         }
@@ -105,7 +112,8 @@ impl Sight {
 
     /// Counts a mark, if marks are on.
     #[inline]
-    pub(crate) fn marked(&mut self, mark: Mark) {
+    #[doc(hidden)]
+    pub fn marked(&mut self, mark: Mark) {
         self.marks.hit_if(self.watch.checks, mark);
     }
 
@@ -206,6 +214,7 @@ impl Sight {
 
 /// The place of a node in a list of all nodes.
 #[inline]
-pub(crate) fn position(node: u64) -> usize {
+#[doc(hidden)]
+pub fn position(node: u64) -> usize {
     usize::try_from(node).unwrap_or(usize::MAX).wrapping_sub(1)
 }

@@ -10,7 +10,7 @@ use crate::scenario::Mark;
 
 /// The term and the prefix hash of each entry, for each node. Entries that a node knows only from a snapshot have the term 0.
 #[derive(Clone, Debug)]
-pub(crate) struct Logs(Vec<SharedVec<(u64, u64)>>);
+pub struct Logs(Vec<SharedVec<(u64, u64)>>);
 
 impl Logs {
     pub fn new(nodes: u64) -> Self {

@@ -3,7 +3,8 @@
 //! Not here: the promises of our engine ([`super::squall`]).
 
 mod logs;
-pub(crate) mod outages;
+#[doc(hidden)]
+pub mod outages;
 mod own_terms;
 
 use squall_checkers::raft::{Observation, RaftChecker, Role};
@@ -34,7 +35,7 @@ impl Check<&Observation, ()> for RaftChecker {
 
 /// Follows the nodes of a Raft cluster.
 #[derive(Clone, Debug)]
-pub(crate) struct AnyRaft {
+pub struct AnyRaft {
     pub checks: RaftChecks,
     pub logs: Logs,
 }
@@ -57,7 +58,7 @@ impl AnyRaft {
     }
 }
 
-pub(crate) const fn role_of(role: RoleKind) -> Role {
+pub const fn role_of(role: RoleKind) -> Role {
     match role {
         // A pre-candidate has made no promise and has not raised its term. To the checkers it is a follower.
         RoleKind::Follower | RoleKind::PreCandidate => Role::Follower,
@@ -68,7 +69,7 @@ pub(crate) const fn role_of(role: RoleKind) -> Role {
 
 /// Lets permanent faults end with the safety phase, unless they keep nodes down. Raft itself promises no progress beside a node that
 /// is only half there. Returns whether the plan had such a fault.
-pub(crate) fn end_partial_faults(plan: &mut Plan) -> bool {
+pub fn end_partial_faults(plan: &mut Plan) -> bool {
     let partial = plan.faults.iter_mut().filter(|fault| !matches!(fault.what, What::Kill(_) | What::PowerLoss(_)));
     partial.filter(|fault| fault.ends == Ends::Never).map(|fault| fault.ends = Ends::WithPhase).count() > 0
 }

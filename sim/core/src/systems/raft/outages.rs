@@ -10,12 +10,12 @@ const ELECTION_TIMEOUTS: u64 = 15;
 const MISHAPS_PPM_MAX: u32 = 50_000;
 
 /// The longest outage in a scenario that states no bound.
-pub(crate) fn usual_bound_ns(plan: &Plan) -> u64 {
+pub fn usual_bound_ns(plan: &Plan) -> u64 {
     ELECTION_TIMEOUTS.max(plan.settle_election_timeouts / 3).saturating_mul(plan.engine.election_timeout.high.0)
 }
 
 /// Returns whether most elections succeed in this weather. A vote must take far less time than the timeouts differ.
-pub(crate) fn allows_elections(plan: &Plan, weather: &Network) -> bool {
+pub fn allows_elections(plan: &Plan, weather: &Network) -> bool {
     let (timeout, disk) = (plan.engine.election_timeout, plan.disk);
     let vote_ns = weather.latency.high.0.saturating_add(disk.fsync.high.0).saturating_add(disk.write.high.0).saturating_mul(2);
     let is_fast = vote_ns <= timeout.low.0.min(timeout.high.0 - timeout.low.0) / 2;

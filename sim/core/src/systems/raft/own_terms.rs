@@ -10,7 +10,7 @@ use crate::system::{At, Check};
 
 /// The record of each node.
 #[derive(Clone, Debug)]
-pub(crate) struct OwnTerms(Vec<OwnTerm>);
+pub struct OwnTerms(Vec<OwnTerm>);
 
 #[derive(Clone, Copy, Debug, Default)]
 struct OwnTerm {

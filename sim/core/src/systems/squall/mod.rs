@@ -1,6 +1,6 @@
 //! Our engine as a system under test, with any [`Subject`] as its state machine.
 //!
-//! Only this module and [`super::handle`] know the engine's nodes, messages and files.
+//! Of this crate, only this module knows the engine's nodes, messages and files.
 //!
 //! | module | job |
 //! | --- | --- |
@@ -17,24 +17,29 @@ mod audits;
 mod caller;
 #[cfg(test)]
 mod causes_tests;
-pub(super) mod checks;
+#[doc(hidden)]
+pub mod checks;
 mod databases;
 mod drills;
 mod history;
 mod hooks;
-pub(crate) mod judge;
+#[doc(hidden)]
+pub mod judge;
 mod liveness;
 pub mod log_order;
 #[cfg(madsim)]
 pub mod madsim;
-pub(crate) mod operator;
+#[doc(hidden)]
+pub mod operator;
 #[doc(hidden)]
 pub mod settings;
 mod starts;
 pub mod subject;
-pub(super) mod survey;
+#[doc(hidden)]
+pub mod survey;
 mod view;
-pub(crate) mod words;
+#[doc(hidden)]
+pub mod words;
 
 use std::sync::Arc;
 
@@ -45,15 +50,23 @@ use squall_raft::node::Node;
 use self::caller::Session;
 use self::hooks::EngineHooks;
 use self::judge::Judge;
-use self::subject::Subject;
+use self::subject::{KvSubject, Subject};
 use crate::arena::{Arena, ArenaKind};
 use crate::plan::Plan;
 use crate::run::clients::all::Clients;
 use crate::run::options::How;
 use crate::run::settings::SettingsError;
 use crate::run::{Options, Run};
+use crate::runner::system::AnySystem;
 use crate::system::{Abilities, InArena, Setup, Survey, System, WrongAnswer, words_of};
 use crate::world::{Observer, World};
+
+/// Bare nodes with the bundled key-value store.
+#[must_use]
+#[inline(never)] // Otherwise each caller would compile the runs again, at its own level of optimisation.
+pub fn key_value() -> &'static dyn AnySystem {
+    &KvSubject
+}
 
 impl<S: Subject> Run<S> {
     /// Boots every node in a [`World`] and sets the first alarms.

@@ -66,7 +66,7 @@ pub fn engine(plan: &Plan, node: u64) -> Result<Config, SettingsError> {
 }
 
 /// Changes the settings that a plan has for a node.
-pub(crate) fn tune(plan: &Plan, node: u64, config: &mut Config) {
+pub fn tune(plan: &Plan, node: u64, config: &mut Config) {
     plan.engine.set(config);
     let place = usize::try_from(node).unwrap_or_default().wrapping_sub(1);
     let priority = plan.priorities.get(place).and_then(|priority| u8::try_from(*priority).ok());

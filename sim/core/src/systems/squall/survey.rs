@@ -12,7 +12,7 @@ use crate::system::Survey;
 use crate::world::WorldEvent;
 
 /// Counts rotations, truncations, votes and commits. `of_node` finds a node's observation in a report.
-pub(crate) fn of<P: Process + 'static>(plan: &Plan, of_node: fn(&P::Observation) -> Option<&Observation>) -> Survey<P> {
+pub fn of<P: Process + 'static>(plan: &Plan, of_node: fn(&P::Observation) -> Option<&Observation>) -> Survey<P> {
     // The base index of every segment that each node has made.
     let mut bases = Vec::from_iter((0..plan.nodes).map(|_| Vec::new()));
     Box::new(move |event, facts| match *event {

@@ -24,14 +24,14 @@ use crate::system::{Described, Gist, Meaning, Question, Reported, View, Waits};
 use crate::world::WorldEvent;
 
 /// The texts of a user's commands, answers and states.
-pub(crate) trait OwnWords: Send + Sync {
+pub trait OwnWords: Send + Sync {
     fn command(&self, bytes: &[u8]) -> Option<String>;
     fn answer(&self, bytes: &Bytes) -> Option<String>;
     fn state(&self, machine: &AnyMachine) -> Option<String>;
 }
 
 /// A program tests one system, and the released functions that write events take no such argument.
-pub(crate) static OWN_WORDS: OnceLock<Box<dyn OwnWords>> = OnceLock::new();
+pub static OWN_WORDS: OnceLock<Box<dyn OwnWords>> = OnceLock::new();
 
 impl<M: StateMachine> Described for Node<M> {
     fn message(message: &Message) -> impl fmt::Display {
@@ -129,7 +129,7 @@ pub fn name<S: StateMachine>(event: &WorldEvent<'_, Node<S>>) -> String {
 
 /// The way to show the payloads of a system that has no words of a user.
 #[derive(Clone, Copy)]
-pub(crate) enum Payloads {
+pub enum Payloads {
     /// Operations and answers of the bundled key-value store.
     KeyValue,
     Bytes,
@@ -200,7 +200,7 @@ fn change_text(change: &Change) -> String {
     Vec::from_iter(lists.into_iter().flat_map(|(nodes, what)| nodes.iter().map(move |node| format!("n{node} {what}")))).join(", ")
 }
 
-pub(crate) struct Requested<'a>(pub &'a Request, pub Payloads);
+pub struct Requested<'a>(pub &'a Request, pub Payloads);
 
 impl fmt::Display for Requested<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -227,7 +227,7 @@ impl fmt::Display for Requested<'_> {
     }
 }
 
-pub(crate) struct Answered<'a>(pub &'a Reply, pub Payloads);
+pub struct Answered<'a>(pub &'a Reply, pub Payloads);
 
 impl fmt::Display for Answered<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

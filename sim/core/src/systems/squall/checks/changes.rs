@@ -26,7 +26,7 @@ type Life = (NodeId, Incarnation);
 
 /// The members that each node knows.
 #[derive(Clone, Debug)]
-pub(crate) struct Changes {
+pub struct Changes {
     nodes: Vec<Known>,
 }
 

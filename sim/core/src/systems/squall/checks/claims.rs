@@ -71,7 +71,7 @@ impl Taken {
 
 /// The last message that was taken, until it is judged.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Claims(Option<Taken>);
+pub struct Claims(Option<Taken>);
 
 impl Check<Fact<'_>, Known<'_>> for Claims {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.

@@ -20,7 +20,7 @@ type Number = (SessionId, u64);
 
 /// The commands that nodes have taken.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Commands {
+pub struct Commands {
     /// Those without an answer, with the times of their arrival, oldest first.
     waiting: Vec<(Asked, Number, u64)>,
     /// Those that may take effect although nobody waits for them.

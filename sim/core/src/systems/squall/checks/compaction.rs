@@ -27,7 +27,7 @@ const REPEATS_MAX: u32 = 8;
 
 /// The purges of all nodes.
 #[derive(Clone, Debug)]
-pub(crate) struct Compaction {
+pub struct Compaction {
     trailing_entries: u64,
     /// True if the bytes of the entries that trail a light snapshot have a limit.
     has_period_bytes: bool,

@@ -18,7 +18,7 @@ use super::{At, Check, Fact, Known, broken};
 
 /// The damaged entries of all nodes.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Damage {
+pub struct Damage {
     /// The entries whose payloads each node has lacked since its start, in order.
     lost: BTreeMap<u64, Vec<LogId>>,
     /// Entries that name members.

@@ -24,7 +24,7 @@ use crate::run::cluster::Cluster;
 
 /// The part of each node in elections.
 #[derive(Clone, Debug)]
-pub(crate) struct Elections {
+pub struct Elections {
     voters: Vec<Voter>,
     /// The other nodes that a node needs for a majority; 0 once the members have changed.
     needed: usize,

@@ -32,7 +32,7 @@ use squall_raft::process::DiskOp;
 use squall_raft::store::snapshot::SnapshotHeader;
 use squall_raft::types::{LogId, SessionId};
 
-pub(crate) use self::changes::Changes;
+pub use self::changes::Changes;
 use super::judge::Nodes;
 use crate::plan::Plan;
 use crate::run::sight::{Sight, position};
@@ -47,7 +47,7 @@ const OPERATORS: Asker = (ClientId(0), RequestHandle(0));
 
 /// A fact about a node. The checks see the cluster as it was before the fact.
 #[derive(Clone, Copy)]
-pub(crate) enum Fact<'a> {
+pub enum Fact<'a> {
     /// It sends a message that is no greeting.
     Sent { to: u64, message: &'a Message },
     /// It sends a greeting.
@@ -99,7 +99,7 @@ pub(crate) enum Fact<'a> {
 }
 
 /// The knowledge that the checks share.
-pub(crate) struct Known<'a> {
+pub struct Known<'a> {
     pub sight: &'a Sight,
     pub raft: &'a RaftChecker,
     pub nodes: &'a Nodes,

@@ -18,7 +18,7 @@ use crate::systems::squall::operator::orders::is_patient;
 
 /// The open obligations of all nodes.
 #[derive(Clone, Debug)]
-pub(crate) struct Obligations {
+pub struct Obligations {
     nodes: Vec<Debts>,
     /// How long a leader may send heartbeats while its disk makes no progress, in true time.
     patience_ns: u64,

@@ -20,7 +20,7 @@ use crate::systems::squall::settings;
 
 /// The open orders of all nodes. There are only a few at a time.
 #[derive(Clone, Debug)]
-pub(crate) struct Operators {
+pub struct Operators {
     /// Nodes, and the last entry that each had applied when it was asked for a snapshot.
     snapshots: Vec<(u64, u64)>,
     /// Nodes, and the end of the time in which each was to hand over.

@@ -12,7 +12,7 @@ use super::{At, Check, Fact, Known, broken};
 
 /// The changes that nodes have taken and may still carry out.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Orders(Vec<Order>);
+pub struct Orders(Vec<Order>);
 
 #[derive(Clone, Debug)]
 struct Order {

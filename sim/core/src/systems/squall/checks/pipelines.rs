@@ -16,7 +16,7 @@ use crate::plan::Plan;
 
 /// The pipelines between all nodes.
 #[derive(Clone, Debug)]
-pub(crate) struct Pipelines {
+pub struct Pipelines {
     /// For each leader, one for each follower.
     all: Vec<Vec<Pipeline>>,
     appends_max: u64,

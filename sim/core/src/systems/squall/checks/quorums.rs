@@ -29,7 +29,7 @@ use crate::systems::squall::settings;
 
 /// The counts of all nodes.
 #[derive(Clone, Debug)]
-pub(crate) struct Quorums {
+pub struct Quorums {
     nodes: Vec<Count>,
     /// The longest lease; 0 if nobody reads by lease.
     lease_ns: u64,

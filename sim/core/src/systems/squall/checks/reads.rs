@@ -20,7 +20,7 @@ use crate::world::{ClientId, RequestHandle};
 
 /// The open reads of all nodes. There are only a few at a time.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Reads {
+pub struct Reads {
     open: Vec<OpenRead>,
     /// For each node, the boot and the number of its last question for a read index.
     questions: BTreeMap<u64, (BootNumber, u64)>,

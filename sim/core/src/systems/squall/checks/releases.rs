@@ -14,7 +14,7 @@ use super::{At, Check, Fact, Known, broken, position};
 
 /// The older members that each node has heard.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Releases {
+pub struct Releases {
     /// A node and an older member, both in their present boots.
     heard: BTreeSet<(u64, u64)>,
 }

@@ -11,7 +11,7 @@ use super::{At, Check, Fact, Known, broken};
 
 /// This check keeps nothing.
 #[derive(Clone, Debug)]
-pub(crate) struct Reports;
+pub struct Reports;
 
 impl Check<Fact<'_>, Known<'_>> for Reports {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.

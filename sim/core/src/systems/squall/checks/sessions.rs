@@ -22,7 +22,7 @@ struct Used {
 
 /// The use of sessions, as far as any node has applied the log.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Sessions {
+pub struct Sessions {
     index: u64,
     /// The commands that took effect.
     commands: u64,

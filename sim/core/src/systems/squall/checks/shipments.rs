@@ -28,7 +28,7 @@ struct Shipment {
 
 /// Shipments by leader and follower.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Shipments(BTreeMap<(u64, u64), Shipment>);
+pub struct Shipments(BTreeMap<(u64, u64), Shipment>);
 
 impl Check<Fact<'_>, Known<'_>> for Shipments {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.

@@ -29,7 +29,7 @@ use crate::run::clique::holds_quorum;
 
 /// The knowledge of each node about leaderships, with the time at which it learnt it.
 #[derive(Clone, Debug)]
-pub(crate) struct Stability {
+pub struct Stability {
     nodes: Vec<Record>,
     spans: Spans,
 }

@@ -15,7 +15,7 @@ const READS_MAX: u32 = 16;
 
 /// The reads of nodes that have not finished their start.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Starts {
+pub struct Starts {
     /// Counted by node, file and offset.
     reads: BTreeMap<(u64, FileName, u64), u32>,
 }

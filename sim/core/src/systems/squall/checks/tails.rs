@@ -11,7 +11,7 @@ use super::{At, Check, Fact, Known, broken, position};
 /// For each node: the highest term of a leader that it has heard, and the highest index that this leader has named to it.
 /// A restart changes nothing, because a log that ends in an entry of the leader's term is equal to the leader's.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Tails(Vec<(u64, u64)>);
+pub struct Tails(Vec<(u64, u64)>);
 
 impl Check<Fact<'_>, Known<'_>> for Tails {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.

@@ -9,7 +9,7 @@ use squall_raft::types::BootNumber;
 
 /// The starts that each node hears.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Admissions {
+pub struct Admissions {
     /// By a node and another one.
     heard: BTreeMap<(u64, u64), BootNumber>,
     /// The `boot` in the messages of each node's present start.

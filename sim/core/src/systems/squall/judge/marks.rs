@@ -14,7 +14,7 @@ use crate::scenario::Mark;
 
 /// The records behind these marks.
 #[derive(Clone, Debug)]
-pub(crate) struct EngineMarks {
+pub struct EngineMarks {
     /// For each sender and each receiver: the term of the last entries that were sent, and their highest index.
     sent: Vec<Vec<(u64, u64)>>,
     /// Commands that will be sent again after their answer, by session and number.

@@ -27,9 +27,9 @@ use squall_raft::store::format::SegmentId;
 use squall_raft::types::{Incarnation, LogId, NodeId};
 
 use self::admissions::Admissions;
-pub(crate) use self::marks::EngineMarks;
+pub use self::marks::EngineMarks;
 use self::shadow::ShadowLog;
-pub(crate) use self::triggers::begins_snapshot;
+pub use self::triggers::begins_snapshot;
 use super::checks::{self, Asker, Checks, Counts, Fact, Known};
 use super::settings;
 use crate::arena::{DriverLimits, Watch};
@@ -72,7 +72,7 @@ pub struct Judge {
 
 /// The identity and the promises of each node.
 #[derive(Clone, Debug)]
-pub(crate) struct Nodes {
+pub struct Nodes {
     /// True once the members have changed.
     pub has_regrouped: bool,
     /// The driver's limits, if some nodes run an older release.
@@ -350,6 +350,6 @@ impl<S: StateMachine> Observer<Node<S>> for Judge {
 }
 
 /// True if a new segment gets its name, and it is not the first one of a log.
-pub(crate) fn is_rotation(what: &DiskOp) -> bool {
+pub fn is_rotation(what: &DiskOp) -> bool {
     matches!(what, DiskOp::Rename { to, .. } if SegmentId::parse(to).is_some_and(|segment| segment.base.0 > 1))
 }

@@ -22,7 +22,7 @@ const UNKNOWN: (u64, u64) = (0, 0);
 
 /// The promised log of one node.
 #[derive(Clone, Debug)]
-pub(crate) struct ShadowLog {
+pub struct ShadowLog {
     node: u64,
     /// The position in the current segment, if there is a segment.
     at: Option<At>,

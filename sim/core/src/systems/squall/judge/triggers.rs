@@ -28,7 +28,7 @@ pub(super) fn step<M: StateMachine>(event: &WorldEvent<'_, Node<M>>) -> Option<(
 
 /// True if an operation makes the file of a new snapshot.
 #[inline]
-pub(crate) fn begins_snapshot(what: &DiskOp) -> bool {
+pub fn begins_snapshot(what: &DiskOp) -> bool {
     let (DiskOp::Create { file } | DiskOp::Rename { to: file, .. }) = what else { return false };
     matches!(Owner::of(file), Owner::UnfinishedSnapshot(_))
 }

@@ -261,7 +261,8 @@ fn settle(operations: Vec<Operation<Input, Output>>, added: &[i64], end: u64) ->
 #[test]
 fn every_command_is_carried_out_once_whoever_leads() {
     let (mut leaders, mut repetitions, mut unknown, mut answered) = (0, 0, 0, 0);
-    for seed in 1..=SEEDS {
+    let seeds = squall_effort::pick(1, SEEDS);
+    for seed in 1..=seeds {
         let mut storm = Storm::begin(seed);
         let records = storm.spawn_workers();
         (0..FAULTS).for_each(|number| storm.fault(number));
@@ -281,6 +282,7 @@ fn every_command_is_carried_out_once_whoever_leads() {
         repetitions += storm.seen.repetitions;
     }
     println!("{answered} answered, {unknown} unknown, {leaders} leaders, {repetitions} repetitions");
-    assert!(leaders > 5 * SEEDS && repetitions > 5 * SEEDS, "{leaders} leaders, {repetitions} repetitions");
-    assert!(answered > 1_000 && unknown > 50, "{answered} answered, {unknown} unknown");
+    assert!(leaders > 5 * seeds && repetitions > 5 * seeds, "{leaders} leaders, {repetitions} repetitions");
+    let (least_answered, least_unknown) = squall_effort::pick((100, 0), (1_000, 50));
+    assert!(answered > least_answered && unknown > least_unknown, "{answered} answered, {unknown} unknown");
 }

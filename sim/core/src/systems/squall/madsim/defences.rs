@@ -44,7 +44,7 @@ fn servers_halt_in_order_and_defend_themselves() {
         clients: [Kv(count: 3)],
     )"#;
     let scenario = Scenario::parse("tight.ron", text).expect("a valid scenario");
-    for seed in 0..12 {
+    for seed in 0..squall_effort::pick(3, 12) {
         let plan = Arc::new(Plan::draw("tight", &scenario, seed));
         let mut run = start_in::<_, Madsim<_>>(&plan, &KvSubject, How::default(), &mut ()).expect("valid settings");
         while !run.is_over() {

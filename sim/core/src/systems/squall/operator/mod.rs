@@ -6,8 +6,10 @@ pub(super) mod members;
 pub(super) mod orders;
 pub(super) mod renewal;
 pub mod rot;
-pub(crate) mod slips;
-pub(crate) mod tail;
+#[doc(hidden)]
+pub mod slips;
+#[doc(hidden)]
+pub mod tail;
 
 use squall_raft::types::NodeId;
 

@@ -17,7 +17,7 @@ pub use crate::run::faults::actions::RotPlace;
 use crate::system::System;
 
 /// Carries out an action, if it is rot in a place that the log has.
-pub(crate) fn inflict<S: System>(hooks: &mut S::Hooks, cx: &mut Context<'_, S>, action: &Action) {
+pub fn inflict<S: System>(hooks: &mut S::Hooks, cx: &mut Context<'_, S>, action: &Action) {
     if let Action::Rot { node, fault, key, bits, place, outside_atlas } = *action
         && let Some((segment, bytes)) = cx.with_disk(NodeId(node), |disk| find(disk, place)).flatten()
     {

@@ -380,7 +380,7 @@ fn last_on_disk<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> u64 {
 }
 
 /// The promised content of the files in which a node remembers the other members.
-pub(crate) fn identity_files(disk: &Disk) -> Vec<Bytes> {
+pub fn identity_files(disk: &Disk) -> Vec<Bytes> {
     let files = IDENTITY_NAMES.into_iter().filter_map(|name| disk.promised(&name.into()));
     let read = |content: &Content| {
         let mut bytes = vec![0; usize::try_from(content.len()).unwrap_or_default()];

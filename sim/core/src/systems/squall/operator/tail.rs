@@ -12,7 +12,7 @@ use super::rot::{each_found, each_frame, segments};
 use crate::disk::{Disk, Stamp};
 
 /// The last whole batch of a log.
-pub(crate) struct Tail {
+pub struct Tail {
     segment: SegmentId,
     frame: Frame,
     is_newest: bool,

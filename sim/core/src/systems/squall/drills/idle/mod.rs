@@ -46,8 +46,8 @@ fn idle_clusters_of_many_shapes_do_no_needless_work_and_carry_out_orders() {
         faults: [(when: At("700ms"), chance_ppm: 500_000, what: Members(Any))],
     )"#;
     let scenario = Scenario::parse("shapes.ron", text).expect("a valid scenario");
-    let mut judged = 0;
-    for seed in 0..60 {
+    let (seeds, mut judged) = (squall_effort::pick(12, 60), 0);
+    for seed in 0..seeds {
         let plan = Arc::new(Plan::draw("shapes", &scenario, seed));
         let mut run = Run::new(plan, KvSubject, Options::default(), &mut ()).expect("valid settings");
         while !run.is_over() {
@@ -59,7 +59,7 @@ fn idle_clusters_of_many_shapes_do_no_needless_work_and_carry_out_orders() {
         assert_eq!(copies.judge(query), Ok(()), "seed {seed}");
         judged += 1;
     }
-    assert!(judged >= 50, "only {judged} clusters came to rest");
+    assert!(judged >= seeds * 5 / 6, "only {judged} clusters came to rest");
 }
 
 /// Copies the members at the end of a run. `None` if greetings are on their way, which the copies would lack.

@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn the_store_agrees_with_the_model_under_all_settings() {
-        for key in 0..96 {
+        for key in 0..squall_effort::pick(24, 96) {
             let options = Options {
                 segment_bytes: [2_048, 16_384, 1 << 20][usize::try_from(key % 3).expect("a small number")],
                 preallocate: key & 1 == 0,

@@ -1,0 +1,113 @@
+//! The excuses of calls: faults, elections, changes of the members, and clocks that do not keep time.
+
+use squall_raft::config::Limits;
+use squall_raft::observation::Observation;
+
+use super::super::{Cluster, MS, Report, Swarm};
+use crate::clock::RATE_PPM_TRUE;
+use crate::extras::PlanExtras;
+use crate::plan::Plan;
+use crate::process::Program;
+use crate::report;
+use crate::roster::Roster;
+use crate::run::settings;
+use crate::run::sight::position;
+use crate::scenario::Join;
+use crate::system::At;
+use crate::world::WorldEvent;
+
+/// A cluster is calm so long after its founding or an election.
+const SETTLED_NS: u64 = 700 * MS;
+
+/// The time between two looks at the calls that are under way.
+const LOOK_NS: u64 = 100 * MS;
+
+#[derive(Clone)]
+pub(super) struct Calm {
+    /// False once a clock has broken the assumption of leases.
+    pub keeps_leases: bool,
+    /// True if no session ends, and none forgets an answer.
+    pub keeps_answers: bool,
+    drift_ppm: u32,
+    /// The time from which nothing excuses a call. It never comes in a plan with faults, slow links or disks, or tight limits.
+    from_ns: u64,
+    /// The last look of `tend` at each machine.
+    tended_ns: Vec<u64>,
+    /// The last time at which a snapshot was taken.
+    snapshot_ns: u64,
+    look_ns: u64,
+}
+
+impl Calm {
+    pub fn new(plan: &Plan) -> Self {
+        let Plan { engine, network, disk, .. } = plan;
+        let drift_ppm = if engine.lease_reads { 100_000 } else { 0 };
+        let swarm = Swarm::of(plan.seed);
+        let has_default_limits = settings::engine(plan, 1).is_ok_and(|config| config.limits == Limits::default());
+        let keeps_answers = has_default_limits && engine.session_expiry.0 == 0 && !swarm.has_long_values;
+        let is_mild = plan.faults.len() == 1
+            && PlanExtras::of(plan).deployment.is_none_or(|it| it.join != Join::Balancer)
+            && network.loss_ppm == 0
+            && network.latency.high.max(disk.fsync.high).max(disk.write.high).0 <= 10 * MS
+            && (disk.slow_ppm == 0 || disk.slow.high.0 <= 100 * MS)
+            && engine.heartbeat.0 <= 100 * MS
+            && engine.apply_time.high.0 == 0
+            && !swarm.is_tight
+            && keeps_answers;
+        Self {
+            keeps_leases: plan.clocks.iter().all(|clock| clock.rate_ppm.abs_diff(RATE_PPM_TRUE) <= drift_ppm),
+            keeps_answers,
+            drift_ppm,
+            from_ns: if is_mild { 0 } else { u64::MAX },
+            tended_ns: vec![0; position(plan.nodes + 1)],
+            snapshot_ns: 0,
+            look_ns: 0,
+        }
+    }
+
+    pub fn event(&mut self, At { ns, node, .. }: At, event: &WorldEvent<'_, Program>) {
+        match *event {
+            WorldEvent::Observed { observation, .. } => match *observation {
+                report::Report::Serves | report::Report::Members(..) | report::Report::Node(Observation::RoleChanged { .. }) => {
+                    self.from_ns = self.from_ns.max(ns + SETTLED_NS);
+                }
+                report::Report::Node(Observation::SnapshotTaken { .. }) => self.snapshot_ns = ns,
+                report::Report::Call(Report::Tends { .. }) => self.tended_ns[position(node)] = ns,
+                _ => {}
+            },
+            WorldEvent::ClockRateSet { rate_ppm, .. } => self.keeps_leases &= rate_ppm.abs_diff(RATE_PPM_TRUE) <= self.drift_ppm,
+            WorldEvent::ClockShifted { .. } => self.keeps_leases = false,
+            WorldEvent::Killed { .. } | WorldEvent::Halted { .. } => self.from_ns = u64::MAX,
+            _ => {}
+        }
+    }
+
+    /// Returns whether nothing has disturbed a cluster since a time, and all its members serve.
+    pub fn is_calm(&self, since_ns: u64, (cluster, origin): Cluster, roster: &Roster) -> bool {
+        let serves = |id| roster.machine_of(cluster, id).is_some_and(|machine| roster.seat(machine).serves);
+        let leader = || roster.leader().map(|leader| roster.seat(leader)).filter(|seat| seat.origin == origin);
+        since_ns >= self.from_ns
+            && leader().and_then(|seat| seat.members.as_ref()).is_some_and(|members| members.members().into_iter().all(serves))
+    }
+
+    /// Returns whether a member has taken a snapshot since a time. It may have replaced that of a backup.
+    pub const fn has_snapshot_since(&self, since_ns: u64) -> bool {
+        self.snapshot_ns >= since_ns
+    }
+
+    pub const fn is_look_due(&mut self, now_ns: u64) -> bool {
+        let is_due = now_ns >= self.look_ns;
+        if is_due {
+            self.look_ns = now_ns + LOOK_NS;
+        }
+        is_due
+    }
+
+    /// A member of a calm cluster whose `tend` is overdue.
+    pub fn idle_tend(&self, now_ns: u64, roster: &Roster) -> Option<u64> {
+        let since_ns = now_ns.saturating_sub(1_000 * MS);
+        let mut idle = roster.of_main().filter(|(node, seat)| seat.serves && self.tended_ns[position(*node)] < since_ns);
+        idle.find(|(_, seat)| self.is_calm(since_ns, (seat.member.unwrap_or_default().0, seat.origin), roster))
+            .map(|(node, _)| node)
+    }
+}
