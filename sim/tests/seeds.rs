@@ -9,10 +9,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use libtest_mimic::{Arguments, Failed, Trial};
 use squall_sim::campaign::panics;
-use squall_sim::seeds::record::Record;
+use squall_sim::seeds::record::{Record, Status};
 use squall_sim::seeds::replay;
 
-/// The events for the other seeds of one record, unless `SQUALL_RETRY` gives so many millions.
+/// The events for the other seeds of one record at full effort, unless `SQUALL_RETRY` gives so many millions.
 const EVENTS: u64 = 50_000;
 
 static TRIES: AtomicU64 = AtomicU64::new(0);
@@ -43,7 +43,10 @@ fn check(path: &Path) -> Result<(), Failed> {
     let record = Record::read(path)?;
     let millions = |text: String| text.parse::<u32>().map_err(|_| format!("SQUALL_RETRY: found {text:?}, expected a number"));
     let millions = std::env::var("SQUALL_RETRY").ok().map(millions).transpose()?;
-    let events = millions.map_or(EVENTS, |millions| u64::from(millions) * 1_000_000);
+    // The search for a failure that must be there needs its whole budget.
+    let is_fixed = record.status == Status::Fixed && record.bug.as_ref().is_none_or(|_| !cfg!(feature = "mutants"));
+    let default = if is_fixed { squall_effort::pick(1, EVENTS) } else { EVENTS };
+    let events = millions.map_or(default, |millions| u64::from(millions) * 1_000_000);
     let out = Path::new(env!("CARGO_TARGET_TMPDIR")).join("seeds");
     let tries = replay::guard(&record, events, &out).map_err(|why| format!("{}: {why}", path.display()))?;
     TRIES.fetch_add(tries, Ordering::Relaxed);

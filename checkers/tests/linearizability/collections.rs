@@ -7,7 +7,7 @@ use super::exhaustive::{history, interval_orders};
 use super::generate::{KEYS, Random, bytes};
 use super::objects::{Drawn, QueueObject, SetObject, UnorderedQueueObject, draw_unique};
 use super::twin::{OpOf, Twin};
-use super::{compare_on, is_nightly, tonight};
+use super::{compare_on, sample, stride};
 use bytes::Bytes;
 use squall_checkers::history::{Operation, Outcome};
 use squall_checkers::linearizability::{Algorithm, Verdict};
@@ -46,26 +46,26 @@ fn random_histories<O: Drawn>(seed: u64, histories: u64) -> Counts {
 
 #[test]
 fn random_histories_of_queues() {
-    let counts = random_histories::<QueueObject>(21, tonight(HISTORIES));
+    let counts = random_histories::<QueueObject>(21, sample(HISTORIES));
     assert!(counts.conquered[0] * 10 > counts.legal * 8, "{counts:?}");
     assert!(counts.conquered[1] * 10 > counts.illegal * 8, "{counts:?}");
-    assert!(counts.illegal > tonight(HISTORIES) / 8, "{counts:?}");
+    assert!(counts.illegal > sample(HISTORIES) / 8, "{counts:?}");
 }
 
 #[test]
 fn random_histories_of_queues_without_order() {
-    let counts = random_histories::<UnorderedQueueObject>(23, tonight(HISTORIES));
+    let counts = random_histories::<UnorderedQueueObject>(23, sample(HISTORIES));
     assert!(counts.conquered[0] * 10 > counts.legal * 8, "{counts:?}");
     assert!(counts.conquered[1] * 10 > counts.illegal * 8, "{counts:?}");
-    assert!(counts.illegal > tonight(HISTORIES) / 8, "{counts:?}");
+    assert!(counts.illegal > sample(HISTORIES) / 8, "{counts:?}");
 }
 
 #[test]
 fn random_histories_of_sets() {
-    let counts = random_histories::<SetObject>(22, tonight(HISTORIES));
+    let counts = random_histories::<SetObject>(22, sample(HISTORIES));
     assert!(counts.conquered[0] * 10 > counts.legal * 8, "{counts:?}");
     assert!(counts.conquered[1] * 10 > counts.illegal * 8, "{counts:?}");
-    assert!(counts.illegal > tonight(HISTORIES) / 5, "{counts:?}");
+    assert!(counts.illegal > sample(HISTORIES) / 5, "{counts:?}");
 }
 
 /// Either dequeue may have taken the value until one of them returned. The first one may have taken it before the queue was
@@ -110,10 +110,10 @@ fn every_history<O: Drawn>(calls: &[(O::Input, Outcome<O::Output>)], count: u32,
 /// Up to three operations on two keys, and four or five on one key.
 fn every_small_history<O: Drawn>(calls_on: impl Fn(&Bytes) -> Vec<(O::Input, Outcome<O::Output>)>, step: usize) {
     let [one, both] = [&KEYS[..1], &KEYS[..]].map(|keys| keys.iter().flat_map(|key| calls_on(&bytes(key))).collect::<Vec<_>>());
-    for count in 1..=3 {
-        every_history::<O>(&both, count, 1);
+    for (count, step) in [(1, 1), (2, 1), (3, stride(1))] {
+        every_history::<O>(&both, count, step);
     }
-    every_history::<O>(&one, 4, if is_nightly() { 1 } else { step });
+    every_history::<O>(&one, 4, if squall_effort::is_nightly() { 1 } else { stride(step) });
 }
 
 fn calls_of_queues(key: &Bytes) -> Vec<(queue::Input, Outcome<queue::Output>)> {

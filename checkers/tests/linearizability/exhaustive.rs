@@ -1,14 +1,15 @@
 //! Every history of few operations, up to renaming of the operations: every way in which they can overlap, with every operation
 //! and every answer, on two keys with two values.
 //!
-//! Of the histories that differ only in the names of keys and values, one is checked: all with up to three operations, and every
-//! 997th with four. `SQUALL_NIGHTLY=1` in the environment checks all with four, and those with up to three under every name.
+//! Of the histories that differ only in the names of keys and values, one is checked. The full effort checks all with up to three
+//! operations, and every 997th with four. The night checks all with four, and those with up to three under every name.
 
 use super::KvTwin;
 use super::generate::{KEYS, bytes};
-use super::{compare, is_nightly};
+use super::{compare, stride};
 use squall_checkers::history::{Operation, Outcome};
 use squall_checkers::model::kv::{Input, Output};
+use squall_effort::is_nightly;
 
 /// Coprime to the number of calls, so that a sample contains every call in every position.
 const SAMPLE: usize = 997;
@@ -163,7 +164,8 @@ fn interval_orders_are_as_many_as_there_should_be() {
 fn all_histories_of_up_to_three_operations_get_the_verdict_of_the_twin() {
     let representatives = Representatives::new();
     for count in 1..=3 {
-        let [legal, illegal] = compare_all(count, 1, |number| is_nightly() || representatives.contains(count, number));
+        let step = if count < 3 { 1 } else { stride(1) };
+        let [legal, illegal] = compare_all(count, step, |number| is_nightly() || representatives.contains(count, number));
         println!("{count} operations: {legal} histories linearizable, {illegal} not");
         assert!(legal > 0);
         assert!(illegal > 0);
@@ -173,7 +175,7 @@ fn all_histories_of_up_to_three_operations_get_the_verdict_of_the_twin() {
 #[test]
 fn histories_of_four_operations_get_the_verdict_of_the_twin() {
     let representatives = Representatives::new();
-    let step = if is_nightly() { 1 } else { SAMPLE };
+    let step = if is_nightly() { 1 } else { stride(SAMPLE) };
     let [legal, illegal] = compare_all(4, step, |number| representatives.contains(4, number));
     println!("4 operations, one history in {step}: {legal} linearizable, {illegal} not");
     assert!(legal > 0);

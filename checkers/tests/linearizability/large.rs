@@ -125,7 +125,7 @@ fn frugal_verdict(operations: &[Op], configurations_each: u64) -> Verdict<Bytes>
 
 fn judge(late: Late, configurations_each: u64) {
     for mix in MIXES {
-        for seed in 0..SEEDS {
+        for seed in 0..squall_effort::pick(2, SEEDS) {
             let mut operations = draw(seed, mix, late);
             let unknown = operations.iter().filter(|operation| operation.outcome == Outcome::Unknown).count();
             assert_eq!((operations.len(), unknown), (5_000, 100));

@@ -218,7 +218,8 @@ fn an_explanation_among_too_many_pending_operations_ends_soon() {
         operation(id, set::Action::Add { element: bytes(&id.to_string()) }, outcome)
     };
     let lost = set::Action::Contains { element: bytes(&unknown.to_string()) };
-    let operations = (0..20_000).map(add).chain([operation(20_000, lost, Outcome::Ok(set::Output::Contains(false)))]);
+    let adds = squall_effort::pick(unknown + 100, 20_000);
+    let operations = (0..adds).map(add).chain([operation(adds, lost, Outcome::Ok(set::Output::Contains(false)))]);
     let history = History::new(operations.collect()).expect("it is well-formed");
     let Verdict::Illegal(illegal) = check(&set::Set, &history, Limits::default()) else { panic!("an element is lost") };
     let core = explain(&set::Set, &history, &illegal, Limits { configurations: u64::MAX, ..Limits::default() }).core;

@@ -41,14 +41,16 @@ fn verdict(operations: &[Op]) -> Verdict<bytes::Bytes> {
     check(&Kv, &history, Limits::default())
 }
 
-/// True in the long tests of the night: `SQUALL_NIGHTLY=1` is in the environment.
-fn is_nightly() -> bool {
-    std::env::var("SQUALL_NIGHTLY").is_ok_and(|value| value == "1")
+/// How many of so many random histories are compared: all at night, and a quarter at full effort. Every mutant is found by fewer
+/// than that (`mutants`).
+fn sample(histories: u64) -> u64 {
+    if squall_effort::is_nightly() { histories } else { histories / squall_effort::pick(32, 4) }
 }
 
-/// How many of so many random histories are compared: all at night, else a quarter. Every mutant is found by fewer (`mutants`).
-fn tonight(histories: u64) -> u64 {
-    if is_nightly() { histories } else { histories / 4 }
+/// The stride through a list of histories that has this one at full effort. The factor is coprime to each number of calls, so
+/// that a sample has every call in every position.
+fn stride(full: usize) -> usize {
+    squall_effort::pick(full * 37, full)
 }
 
 /// All algorithms that can find a verdict.

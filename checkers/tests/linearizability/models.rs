@@ -8,7 +8,7 @@ use super::objects::{
     SetObject, UnorderedQueueObject, draw,
 };
 use super::twin::{OpOf, Twin};
-use super::{compare_on, tonight};
+use super::{compare_on, sample};
 use bytes::Bytes;
 use squall_checkers::history::{History, Operation, Outcome};
 use squall_checkers::linearizability::{Limits, Verdict, check};
@@ -88,31 +88,31 @@ where
 
 #[test]
 fn random_histories_of_registers() {
-    agrees_with_the_twin::<RegisterObject>(&RegisterObject::model(), tonight(HISTORIES));
-    agrees_with_the_twin::<CasRegisterObject>(&CasRegisterObject::model(), tonight(HISTORIES));
+    agrees_with_the_twin::<RegisterObject>(&RegisterObject::model(), sample(HISTORIES));
+    agrees_with_the_twin::<CasRegisterObject>(&CasRegisterObject::model(), sample(HISTORIES));
 }
 
 #[test]
 fn random_histories_of_collections() {
-    agrees_with_the_twin::<AppendListObject>(&AppendListObject::model(), tonight(HISTORIES));
-    agrees_with_the_twin::<SetObject>(&SetObject::model(), tonight(HISTORIES));
-    agrees_with_the_twin::<QueueObject>(&QueueObject::model(), tonight(HISTORIES));
-    agrees_with_the_twin::<UnorderedQueueObject>(&UnorderedQueueObject::model(), tonight(HISTORIES));
+    agrees_with_the_twin::<AppendListObject>(&AppendListObject::model(), sample(HISTORIES));
+    agrees_with_the_twin::<SetObject>(&SetObject::model(), sample(HISTORIES));
+    agrees_with_the_twin::<QueueObject>(&QueueObject::model(), sample(HISTORIES));
+    agrees_with_the_twin::<UnorderedQueueObject>(&UnorderedQueueObject::model(), sample(HISTORIES));
 }
 
 #[test]
 fn random_histories_of_counters_and_locks() {
-    agrees_with_the_twin::<CounterObject>(&CounterObject::model(), tonight(HISTORIES));
-    agrees_with_the_twin::<LockObject>(&LockObject::model(), tonight(HISTORIES));
-    agrees_with_the_twin::<OwnedLockObject<1>>(&OwnedLockObject::<1>::model(), tonight(OWNED));
-    agrees_with_the_twin::<OwnedLockObject<2>>(&OwnedLockObject::<2>::model(), tonight(OWNED));
+    agrees_with_the_twin::<CounterObject>(&CounterObject::model(), sample(HISTORIES));
+    agrees_with_the_twin::<LockObject>(&LockObject::model(), sample(HISTORIES));
+    agrees_with_the_twin::<OwnedLockObject<1>>(&OwnedLockObject::<1>::model(), sample(OWNED));
+    agrees_with_the_twin::<OwnedLockObject<2>>(&OwnedLockObject::<2>::model(), sample(OWNED));
 }
 
 /// Unknown tokens need the most care in the model of the lock. The set of all possible tokens must give the same verdicts.
 #[test]
 fn random_histories_of_nondeterministic_objects() {
-    agrees_with_the_twin::<LockObject>(&Determinized(Plain::<LockObject>(std::marker::PhantomData)), tonight(WRAPPED));
-    agrees_with_the_twin::<QueueObject>(&Determinized(Plain::<QueueObject>(std::marker::PhantomData)), tonight(WRAPPED));
+    agrees_with_the_twin::<LockObject>(&Determinized(Plain::<LockObject>(std::marker::PhantomData)), sample(WRAPPED));
+    agrees_with_the_twin::<QueueObject>(&Determinized(Plain::<QueueObject>(std::marker::PhantomData)), sample(WRAPPED));
 }
 
 /// Operations one after the other, except that those with an unknown outcome stay pending.

@@ -4,7 +4,7 @@
 
 use super::KvTwin;
 use super::generate::{Random, Store, small};
-use super::{Op, compare, tonight};
+use super::{Op, compare, sample};
 use bytes::Bytes;
 use squall_checkers::history::Outcome;
 use squall_checkers::linearizability::{Algorithm, Illegal, Verdict};
@@ -16,12 +16,12 @@ const HISTORIES: u64 = 100_000;
 
 #[test]
 fn random_histories_get_the_verdict_of_the_twin() {
-    compare_random(1, tonight(HISTORIES));
+    compare_random(1, sample(HISTORIES));
 }
 
 #[test]
 fn other_random_histories_get_the_verdict_of_the_twin() {
-    compare_random(2, tonight(HISTORIES));
+    compare_random(2, sample(HISTORIES));
 }
 
 pub fn compare_random(seed: u64, histories: u64) {

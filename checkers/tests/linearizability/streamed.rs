@@ -2,7 +2,7 @@
 //! far.
 
 use super::generate::{Random, bytes as text, small};
-use super::{KvTwin, Op, tonight};
+use super::{KvTwin, Op, sample};
 use squall_checkers::history::Outcome;
 use squall_checkers::linearizability::{Limits, SoFar, Stream, Verdict};
 use squall_checkers::model::kv::{Input, Kv, Output};
@@ -54,7 +54,7 @@ fn arrived(operations: &[Op], events: &[Event]) -> Vec<Op> {
 
 #[test]
 fn after_each_event_the_verdict_is_the_twins() {
-    compare_streams(tonight(HISTORIES));
+    compare_streams(sample(HISTORIES));
 }
 
 pub fn compare_streams(histories: u64) {

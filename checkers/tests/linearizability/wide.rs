@@ -16,7 +16,7 @@ const IDLE: u64 = 62;
 
 #[test]
 fn the_verdict_does_not_depend_on_how_many_idle_operations_are_pending() {
-    compare_wide(HISTORIES);
+    compare_wide(squall_effort::pick(HISTORIES / 8, HISTORIES));
 }
 
 pub fn compare_wide(histories: u64) {

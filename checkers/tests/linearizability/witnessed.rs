@@ -13,7 +13,7 @@ const HISTORIES: u64 = 20_000;
 
 #[test]
 fn found_orders_are_believed_and_shuffled_ones_only_if_they_explain_the_history() {
-    compare_witnesses(HISTORIES);
+    compare_witnesses(squall_effort::pick(HISTORIES / 8, HISTORIES));
 }
 
 pub fn compare_witnesses(histories: u64) {

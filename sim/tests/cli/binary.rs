@@ -22,7 +22,8 @@ fn found(bytes: &[u8]) -> Vec<&'static str> {
     let (ids, descriptions): (Vec<_>, Vec<_>) = texts.into_iter().partition(|text| text.len() <= 4);
     assert!(ids.len() >= 7 && descriptions.len() >= ids.len(), "{ids:?} {descriptions:?}");
     let mut found: Vec<_> = Vec::new();
-    for run in strings(bytes) {
+    // Most strings are names of symbols. They have no space, unlike descriptions and prose.
+    for run in strings(bytes).filter(|run| run.contains(' ')) {
         found.extend(descriptions.iter().filter(|text| run.contains(**text)));
         // An id counts only behind a space, as in prose. Three characters alone occur by chance.
         found.extend(ids.iter().filter(|id| run.match_indices(**id).any(|(at, _)| is_word(run, at, id.len()))));

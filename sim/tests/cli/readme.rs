@@ -64,7 +64,7 @@ fn the_steps_work_in_their_order_and_print_what_is_shown() {
 
     // The text around the output tells this story, whichever nodes take part in it.
     let mut rest = real.split("```text").nth(1).unwrap().split("```").next().unwrap();
-    for step in ["is leader of term 1", "Isolate", "is candidate", " ends", "is follower", "is leader"] {
+    for step in ["is leader of term 1", "Isolate", " ends", "is follower", "is candidate", "is leader"] {
         rest = rest.split_once(step).unwrap_or_else(|| panic!("found no `{step}` in `{rest}`, expected it: try another seed")).1;
     }
 

@@ -38,7 +38,11 @@ fn a_failure_is_recorded_and_replayed() {
     assert_eq!((replayed.code, replayed.out.lines().count()), (said.code, 1), "{replayed:?}");
     assert_eq!((&json["trace_hash"], &json["edited"], &json["same_hash"]), (&hash, &false.into(), &true.into()), "{json}");
     assert_eq!((&json["verdict"], &json["property"]), (&"safety".into(), &"expect".into()));
-    assert!(replayed.err.contains("the run is not as the scenario expects: found a run that passed, expected a violation of log-matching"));
+    assert!(
+        replayed
+            .err
+            .contains("the run is not as the scenario expects: found a run that passed, expected a violation of log-matching")
+    );
 }
 
 /// The replay command of a failure without a record names the seed.

@@ -150,7 +150,11 @@ fn the_table_and_nothing_else_goes_to_standard_error() {
 #[test]
 fn a_story_that_never_happens_is_vacuous_from_twenty_runs_on() {
     let folder = Folder::new("vacuous");
-    folder.write("idle.ron", brief("    sometimes: [\"leader_killed\"],\n"));
+    // It runs a thousand times.
+    folder.write(
+        "idle.ron",
+        brief("    sometimes: [\"leader_killed\"],\n").replace("600ms", "100ms").replace("count: 4", "count: 1"),
+    );
     let said = folder.squall(&["run", "idle.ron", "--seeds", "20", "--json"]);
     assert_eq!((said.code, said.json()["results"][0]["verdict"].as_str()), (15, Some("vacuous")), "{said:?}");
     assert!(said.err.contains("idle is vacuous: leader_killed never happened in 1000 runs"), "{said:?}");

@@ -219,7 +219,7 @@ pub fn a_record_with_a_stale_receipt_shrinks_and_replays() {
 
 pub fn types_that_serde_does_not_describe_are_drawn() {
     let package = Package::new("shapes", &format!("sometimes: {SHAPES:?},"));
-    has(&package.run(("shapes", ""), "squall run", 0), &["  no-fields: () ", "  mail: () "]);
+    has(&package.run(("shapes", ""), "squall run --seeds 4", 0), &["  no-fields: () ", "  mail: () "]);
     has(&package.run(("no-example", ""), "", 2), &["the operation mail cannot be drawn", "is enough: add `.example(value)`"]);
 }
 

@@ -45,6 +45,8 @@ impl Package {
         command.args(arguments.split_whitespace()).current_dir(&self.0).env(SYSTEM, system).env(systems::MISTAKE, mistake);
         // Only the shortest runs try their records with other seeds.
         command.env("BUG", mistake).env("SQUALL_RETRY", if system == "lone" { "1" } else { "0" });
+        // The failures of this one need not become minimal, which would take long.
+        command.envs((system == "store").then_some(("SQUALL_SHRINK", "1")));
         let output = command.env("SQUALL_SEED", "1").env("SQUALL_SEEDS", "2").env_remove("CI").output().expect("it starts");
         let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         assert_eq!(output.status.code(), Some(code), "{said}");
@@ -124,7 +126,10 @@ fn mistakes_in_the_code_are_named_as_the_users() {
     for mistake in ["clock", "map"] {
         has(&fails(mistake), &["brief seed 1: nondeterminism", "look at Sum: it must use no clock", "applies"]);
     }
-    has(&package.run(("plain", "unsaved"), "squall run snapshots/any --seed 1", 10), &["look at Sum", "#[serde(skip)]"]);
+    has(
+        &package.run(("plain", "unsaved"), "squall run snapshots/any --seed 1 --shrink 0", 10),
+        &["look at Sum", "#[serde(skip)]"],
+    );
     has(&package.run(("misspelt", ""), "", 2), &["found `without(\"Rest\")`, expected one of Add, Reset, Get"]);
 }
 
@@ -136,7 +141,10 @@ fn scenario_files_give_weights_and_demand_marks() {
     let package = Package::new("weights", "operations: (Reset: 1, Get: 1, Add: 0),");
     // No command meets the mistake.
     package.run(("plain", "panic"), "", 0);
-    package.scenario("sometimes: [\"large\", \"huge\"],");
+    // It runs a thousand times, and an exact end gets bare nodes, which are quick.
+    package.write(
+        r#"Scenario(nodes: 1, safety: "400ms", clients: [Kv(count: 1)], expect: Progresses, sometimes: ["large", "huge"])"#,
+    );
     let said = package.run(SOUND, "squall run", 15);
     has(&said, &["brief is vacuous: huge never happened"]);
     for (fields, expected) in [
@@ -174,7 +182,7 @@ fn a_protocol_that_loses_a_write_is_recorded_and_passes_once_it_is_fixed() {
     package.run(LONE, &replay, 0);
     has(&package.run(SOUND, &replay, 2), &["of the system Lone, expected one of the system Sum"]);
     package.run(LONE, "squall run --seeds 20", 0);
-    package.scenario(r#"sometimes: ["unheard_of"],"#);
+    package.write(r#"Scenario(nodes: 3, safety: "100ms", clients: [Kv(count: 1)], sometimes: ["unheard_of"])"#);
     has(&package.run(LONE, "squall run", 15), &["unheard_of never happened"]);
 }
 

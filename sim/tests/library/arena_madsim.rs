@@ -22,7 +22,7 @@ fn bundled() -> Vec<Source> {
 /// The scenarios whose runs are compared with runs in fresh processes: a sample, or all ten times at night.
 /// What a process keeps from earlier runs hardly depends on the scenario.
 fn compared() -> Vec<Source> {
-    let (times, step) = if squall_effort::is_nightly() { (10, 1) } else { (1, squall_effort::pick(28, 7)) };
+    let (times, step) = if squall_effort::is_nightly() { (10, 1) } else { (1, squall_effort::pick(63, 7)) };
     (0..times).flat_map(|_| bundled().into_iter().step_by(step)).collect()
 }
 
@@ -63,7 +63,10 @@ fn every_scenario_passes_and_something_went_over_its_streams() {
     // The place of a scenario is its seed, and not every seed has enough operations. So later additions come last.
     sources.sort_by_key(|source| ["idle", "long-faults"].contains(&source.name.as_str()));
     let [missed, unnoticed] = [const { AtomicUsize::new(0) }; 2];
-    for_each(sources.len(), |at| {
+    // Each scenario is a test in the world, too. So a low effort takes a sample here.
+    let stride = squall_effort::pick(8, 1);
+    for_each(sources.len().div_ceil(stride), |place| {
+        let at = place * stride;
         let source = &sources[at];
         let scenario = source.scenario().expect("a valid scenario");
         let outcome = passed(&source.name, &scenario, at as u64, false);
@@ -85,7 +88,8 @@ fn every_scenario_passes_and_something_went_over_its_streams() {
     });
     // Nobody misses a node if all are down at once, or if it was cut off before.
     let [missed, unnoticed] = [missed, unnoticed].map(AtomicUsize::into_inner);
-    assert!(missed > 9 * unnoticed, "nodes came back in {} runs, and {unnoticed} runs had no new connection", missed + unnoticed);
+    let is_rare = missed > 9 * unnoticed || !squall_effort::is_full();
+    assert!(is_rare, "nodes came back in {} runs, and {unnoticed} runs had no new connection", missed + unnoticed);
 }
 
 /// A run may leave out things that its scenario asks for: a value may be drawn as zero, and an optional fault may not occur. The
@@ -129,8 +133,10 @@ fn a_sweep_and_fresh_processes_come_to_the_same() {
 fn seeds_differ_and_a_run_is_judged_twice_alike() {
     let source = bundled().into_iter().find(|source| source.name == "leader-crash").expect("a bundled scenario");
     let scenario = source.scenario().expect("a valid scenario");
-    let hashes: std::collections::BTreeSet<u64> = (0..6).map(|seed| passed(&source.name, &scenario, seed, true).hash).collect();
-    assert_eq!(hashes.len(), 6);
+    let seeds = 0..squall_effort::pick(2, 6);
+    let hashes: std::collections::BTreeSet<u64> =
+        seeds.clone().map(|seed| passed(&source.name, &scenario, seed, true).hash).collect();
+    assert_eq!(hashes.len(), seeds.count());
 }
 
 /// A peer's queue drops what it cannot hold. A leader that sends more at once repeats nearly all of it, again and again.

@@ -322,7 +322,8 @@ impl Listener for Searched {
 #[test]
 fn a_scenario_without_its_fault_is_vacuous() {
     let source = scenario::load("leader-crash").expect("bundled").remove(0);
-    let whole = source.scenario().expect("valid");
+    let mut whole = source.scenario().expect("valid");
+    whole.clients.iter_mut().for_each(|group| group.count = scenario::Range::fixed(1));
     let (mut emptied, mut idle) = (whole.clone(), whole.clone());
     emptied.faults.clear();
     idle.faults[0].chance_ppm = Some(0);

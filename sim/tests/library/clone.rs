@@ -43,7 +43,7 @@ fn leader(world: &Raft) -> Option<(u64, NodeId)> {
 #[test]
 fn a_clone_and_its_original_run_alike() {
     for name in ["leader-power-loss-between-append-and-fsync", "lossy-network", "rolling-restarts", "swarm"] {
-        for seed in 1..=3 {
+        for seed in 1..=squall_effort::pick(1, 3) {
             let alone = run(name, seed).finish(&mut ());
             let mut original = run(name, seed);
             run_until(&mut original, 3 * SECOND_NS);

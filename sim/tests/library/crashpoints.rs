@@ -18,13 +18,14 @@ fn plan(seed: u64) -> Arc<Plan> {
 #[test]
 fn the_walked_run_has_all_that_a_log_does_and_every_death_is_survived() {
     let mut told = 0;
-    let part = Part { every: 60, ..Part::default() };
+    let (every, least_points) = squall_effort::pick((480, 100), (60, 1_000));
+    let part = Part { every, ..Part::default() };
     let walked = walk(&plan(1), &KvSubject, How::default(), part, |_, _| told += 1).expect("valid settings");
     assert!(walked.failures.is_empty(), "{:?}", walked.failures);
     let facts = &walked.facts;
     assert!(has_all(facts), "{facts:?}");
-    assert!(walked.points >= 3 * (facts.disk_operations / 60).saturating_sub(3), "three deaths at each: {walked:?}");
-    assert!(walked.points + walked.recovery_points > 1_000, "{walked:?}");
+    assert!(walked.points >= 3 * (facts.disk_operations / every).saturating_sub(3), "three deaths at each: {walked:?}");
+    assert!(walked.points + walked.recovery_points > least_points, "{walked:?}");
     assert_eq!(told, facts.disk_operations, "somebody hears of each operation");
 }
 

@@ -1,6 +1,6 @@
 //! Databases with light snapshots, in the bundled scenarios that draw the setting `database`.
 //!
-//! `LIGHT_SEEDS=200 cargo test -p squall-sim --test library light_snapshots` runs more seeds.
+//! The nightly effort runs many more seeds.
 
 #![cfg(not(feature = "unordered"))] // With planted nondeterminism, every verdict is `Nondeterminism`.
 
@@ -60,7 +60,7 @@ impl Subject for Light {
 
 #[test]
 fn light_snapshots_weather_the_storm() {
-    let seeds = std::env::var("LIGHT_SEEDS").map_or(2, |seeds| seeds.parse().expect("a number"));
+    let seeds = if squall_effort::is_nightly() { 200 } else { squall_effort::pick(1, 2) };
     let (mut failures, mut reached) = (Vec::new(), [false; 3]);
     for name in ["snapshots/databases", "snapshots/any", "snapshots/few-writes", "disks/any", "members/any", "general"] {
         let source = scenario::load(name).expect("it is bundled").swap_remove(0);
@@ -75,5 +75,5 @@ fn light_snapshots_weather_the_storm() {
         }
     }
     assert!(failures.is_empty(), "{}", failures.join("\n"));
-    assert_eq!(reached, [true; 3]);
+    assert!(reached == [true; 3] || !squall_effort::is_full(), "{reached:?}");
 }

@@ -206,7 +206,7 @@ proptest! {
 fn a_record_cut_anywhere_is_refused() {
     let text = sample().to_ron();
     let end = text.trim_end().len();
-    for at in (0..end).filter(|at| text.is_char_boundary(*at)).step_by(7).chain([end - 1]) {
+    for at in (0..end).filter(|at| text.is_char_boundary(*at)).step_by(squall_effort::pick(59, 7)).chain([end - 1]) {
         let error = Record::parse("record.ron", &text[..at]).expect_err("a part of a record");
         assert!(error.line <= text[..at].lines().count() + 1, "{at}: {error}");
     }

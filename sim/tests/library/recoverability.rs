@@ -62,7 +62,7 @@ fn the_atlas_leaves_a_quorum_of_whole_disks() {
 #[test]
 fn storms_of_disks_are_of_the_seed_alone() {
     let scenario = load("disks/any").expect("bundled").remove(0).scenario().expect("valid");
-    for seed in 0..6 {
+    for seed in 0..squall_effort::pick(1, 6) {
         let plan = Arc::new(Plan::draw("disks/any", &scenario, seed));
         let twice = How { twice: true, ..How::default() };
         let first = judge(Arc::clone(&plan), &KvSubject, twice).expect("valid settings");

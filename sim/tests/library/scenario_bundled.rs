@@ -56,7 +56,7 @@ fn each_has_time_for_clients_around_its_faults() {
         for group in &mut scenario.clients {
             group.load = Load::Closed { think: Range::fixed(scenario.safety) };
         }
-        for seed in 0..20 {
+        for seed in 0..squall_effort::pick(2, 20) {
             let plan = Plan::draw(&source.name, &scenario, seed);
             assert!(plan.clients.len() >= 4 || crate::SPARSE.contains(&source.name.as_str()), "{}", source.name);
             for fault in plan.faults.iter().filter(|_| !source.name.starts_with("handles/")) {

@@ -40,7 +40,7 @@ fn storm() -> Scenario {
 
 #[test]
 fn a_seed_draws_the_same_plan_and_another_seed_another() {
-    for source in bundled() {
+    for source in bundled().into_iter().step_by(squall_effort::pick(8, 1)) {
         let scenario = source.scenario().unwrap();
         let plan = Plan::draw(&source.name, &scenario, 7);
         assert!(plan == Plan::draw(&source.name, &scenario, 7), "{}", source.name);

@@ -38,7 +38,7 @@ fn marks_of_bundled_scenarios_need_what_their_faults_and_weather_ask_for() {
 
 #[test]
 fn the_layout_is_that_of_every_plan() {
-    for (source, seed) in bundled().iter().zip(0..) {
+    for (source, seed) in bundled().iter().zip(0..).step_by(squall_effort::pick(8, 1)) {
         let scenario = source.scenario().expect("a valid scenario");
         let mut plan = Plan::draw(&source.name, &scenario, seed);
         // Further operations only repeat these lines.

@@ -63,9 +63,7 @@ fn run(source: &Source) -> Result<(), Failed> {
     }
     // The faults of handles begin before any client is served, so their activity is not measured.
     if named.scenario.has_handles() {
-        return measured_seeds()
-            .take(1)
-            .try_for_each(|seed| is_alike_unwatched(Plan::draw(&named.name, &named.scenario, seed)));
+        return measured_seeds().take(1).try_for_each(|seed| is_alike_unwatched(Plan::draw(&named.name, &named.scenario, seed)));
     }
     // These spend their time on faults, which `ci/yardstick` shows to find more. So only their sum of operations is measured.
     if ["general", "idle", "long-faults"].contains(&named.name.as_str()) {

@@ -71,7 +71,7 @@ fn run(seed: u64) -> Seen {
 #[test]
 fn what_is_applied_agrees_and_survives() {
     let mut all = Seen::default();
-    for seed in 0..SEEDS {
+    for seed in 0..squall_effort::pick(SEEDS / 8, SEEDS) {
         let seen = run(seed);
         all.crashes += seen.crashes;
         all.lost_batches += seen.lost_batches;
@@ -85,6 +85,11 @@ fn what_is_applied_agrees_and_survives() {
         all.changes += seen.changes;
         all.handovers += seen.handovers;
         all.in_vain += seen.in_vain;
+    }
+
+    // Only a long search reaches each of these cases.
+    if !squall_effort::is_full() {
+        return;
     }
     assert!(all.crashes > 100 && all.lost_batches > 20 && all.elections > 100, "{all:?}");
     assert!(all.reads > 1_000 && all.dropped_reads > 0 && all.applied > 10_000, "{all:?}");

@@ -311,7 +311,7 @@ fn random_schedules_are_safe_and_heal() {
         Err(failure) => panic!("{failure}"),
         Ok(Seen { elections, commits, truncations, reads }) => {
             assert!(elections > 0 && commits > 0, "{elections} elections, {commits} commits");
-            assert!(truncations > 0 && reads > 0, "{truncations} truncations, {reads} reads");
+            assert!(truncations > 0 && reads > 0 || !squall_effort::is_full(), "{truncations} truncations, {reads} reads");
         }
     }
 }
@@ -324,7 +324,7 @@ fn random_schedules_find_mutants() {
     use squall_raft::mutants::Mutant;
 
     for bug in [Mutant::E01, Mutant::E02, Mutant::E05, Mutant::E06, Mutant::E09, Mutant::L02, Mutant::R01, Mutant::Z01] {
-        let config = ProptestConfig { max_shrink_iters: 0, ..squall_effort::cases(20_000) };
+        let config = ProptestConfig { cases: 20_000, max_shrink_iters: 0, ..squall_effort::seeded() };
         let found = try_schedules(Setup { bug: Some(bug), ..Setup::default() }, config);
         assert!(found.is_err(), "{} was not found", bug.id());
     }

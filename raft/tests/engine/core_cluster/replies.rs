@@ -282,9 +282,9 @@ fn nth<T>(from: &[T], n: usize) -> Option<&T> {
     if from.is_empty() { None } else { from.get(n % from.len()) }
 }
 
-fn try_schedules(setup: Setup) -> Result<Seen, String> {
+fn try_schedules(setup: Setup, config: ProptestConfig) -> Result<Seen, String> {
     let seen = RefCell::new(Seen::default());
-    let config = ProptestConfig { failure_persistence: None, ..squall_effort::cases(256) };
+    let config = ProptestConfig { failure_persistence: None, ..config };
     let cases =
         (prop_oneof![1 => Just(2u64), 4 => Just(3), 1 => Just(5)], 1..5u32, 1..4u32, prop::collection::vec(a_move(), 1..250));
     let run = TestRunner::new(config).run(&cases, |(size, inflight_max, batch, moves)| {
@@ -302,10 +302,15 @@ fn try_schedules(setup: Setup) -> Result<Seen, String> {
 
 #[test]
 fn no_answer_says_more_than_it_meant() {
-    let seen = match try_schedules(Setup::default()) {
+    let seen = match try_schedules(Setup::default(), squall_effort::cases(256)) {
         Ok(seen) => seen,
         Err(failure) => panic!("{failure}"),
     };
+
+    // Only a long search reaches each of these cases.
+    if !squall_effort::is_full() {
+        return;
+    }
     let Seen { replayed, acknowledged, confirmed, full, sessions } = seen;
     assert!(
         replayed > 0 && acknowledged > 0 && confirmed > 0,
@@ -319,5 +324,5 @@ fn no_answer_says_more_than_it_meant() {
 #[test]
 fn books_that_say_too_much_are_told() {
     let setup = Setup { bug: Some(squall_raft::mutants::Mutant::L07), ..Setup::default() };
-    assert!(try_schedules(setup).is_err_and(|failure| failure.contains("was never durable there")));
+    assert!(try_schedules(setup, squall_effort::seeded()).is_err_and(|failure| failure.contains("was never durable there")));
 }

@@ -560,6 +560,11 @@ fn no_message_harms_a_core() {
     if let Err(failure) = run {
         panic!("{failure}");
     }
+
+    // Only a long search reaches each of these cases.
+    if !squall_effort::is_full() {
+        return;
+    }
     let seen = seen.into_inner();
     for role in [RoleKind::Follower, RoleKind::PreCandidate, RoleKind::Candidate, RoleKind::Leader] {
         assert!(seen.messages_as.contains_key(&role), "no {role} heard anything");

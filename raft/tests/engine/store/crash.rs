@@ -127,15 +127,20 @@ pub fn program() -> Vec<Do> {
     steps.into_iter().flat_map(frame).collect()
 }
 
-/// The model's first objection within 40 seeds.
+/// The model notices each planted fault within this many seeds.
+const SEEDS: u64 = 40;
+
+/// The model's first objection.
 fn objection(options: Options, planted: Planted) -> Option<String> {
-    (0..40).find_map(|seed| crash_everywhere(options, planted, &program(), seed).err())
+    (0..SEEDS).find_map(|seed| crash_everywhere(options, planted, &program(), seed).err())
 }
 
 #[test]
 fn the_model_objects_to_nothing_without_planted_faults() {
     for options in [options(), zeroing()] {
-        assert_eq!(objection(options, Planted::default()), None);
+        for seed in 0..squall_effort::pick(1, SEEDS) {
+            assert_eq!(crash_everywhere(options, Planted::default(), &program(), seed).err(), None);
+        }
     }
 }
 

@@ -152,6 +152,11 @@ fn checking_sees_whatever_reading_does() {
     }
 }
 
+/// The bits of a byte that a test flips, one after the other. A low effort flips one of them.
+pub fn flipped_bits(byte: usize) -> std::ops::Range<usize> {
+    squall_effort::pick(byte % 8..byte % 8 + 1, 0..8)
+}
+
 #[test]
 fn a_flipped_bit_is_reported_or_harmless() {
     let (content, frames) = sample();
@@ -160,7 +165,7 @@ fn a_flipped_bit_is_reported_or_harmless() {
     let is_last_stamp = |at: usize| at >= small(frames[3].offset) && at % SECTOR_BYTES >= SECTOR_ROOM_BYTES;
     let (mut refused, mut damaged, mut harmless) = (0, 0, 0);
     for at in 0..content.len() {
-        for bit in 0..8 {
+        for bit in flipped_bits(at) {
             let mut flipped = content.clone();
             flipped[at] ^= 1 << bit;
             let (outcome, after) = recover(&flipped);
@@ -181,8 +186,9 @@ fn a_flipped_bit_is_reported_or_harmless() {
     // A flipped bit is refused in headers, reported in payloads, and harmless in stamps and padding.
     let payloads = 20 + 900 + 300 + 1_100 + 700 + 9;
     let headers = SECTOR_BYTES + 4 * 64 + 8 * 32;
-    assert_eq!((refused / 8, damaged / 8), (headers, payloads));
-    assert_eq!(harmless / 8, content.len() - headers - payloads);
+    let bits = flipped_bits(0).len();
+    assert_eq!((refused / bits, damaged / bits), (headers, payloads));
+    assert_eq!(harmless / bits, content.len() - headers - payloads);
 }
 
 #[test]

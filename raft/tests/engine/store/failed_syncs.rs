@@ -59,7 +59,7 @@ fn objection(planted: Planted, seeds: u64) -> Option<String> {
 #[test]
 fn what_is_recovered_after_syncs_that_failed_is_durable() {
     for options in [options(), zeroing(), Options { preallocate: false, ..options() }] {
-        for boots in 1..=3 {
+        for boots in squall_effort::pick(2..=2, 1..=3) {
             let killed = fail_everywhere(options, Planted::default(), &program(), boots, boots as u64);
             assert!(matches!(killed, Ok(50..)), "{boots} in a row, {options:?}: {killed:?}");
         }
@@ -72,7 +72,7 @@ fn what_is_recovered_after_syncs_that_failed_is_durable() {
 fn a_power_loss_in_the_recovery_after_a_failed_one_takes_nothing() {
     let mut draws = Draws(7);
     let program = program();
-    for after in (0..).step_by(3) {
+    for after in (0..).step_by(squall_effort::pick(13, 3)) {
         let Some(life) = killed(options(), Planted::default(), &program, after).unwrap() else { break };
         for sync in 0.. {
             let mut life = life.clone();

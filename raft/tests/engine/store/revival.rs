@@ -110,7 +110,7 @@ fn check(files: &Files) -> bool {
 #[test]
 fn after_any_crash_the_new_log_is_the_one_that_a_start_would_find() {
     let (mut revived, mut from_backup, mut draws) = (0, 0, Draws(3));
-    for first in 0.. {
+    for first in (0..).step_by(squall_effort::pick(5, 1)) {
         let mut life = Life::new(options(first % 2 == 0), Planted::default());
         let ended = live(&mut life, &program(), Some(first)).expect("a healthy disk");
         life.lose_power(&mut draws);
@@ -132,7 +132,8 @@ fn after_any_crash_the_new_log_is_the_one_that_a_start_would_find() {
             break;
         }
     }
-    assert!(revived > 1_000 && from_backup > 5, "{revived} logs, {from_backup} of them with a frame from a backup");
+    let (least, least_from_backup) = squall_effort::pick((200, 0), (1_001, 6));
+    assert!(revived >= least && from_backup >= least_from_backup, "{revived} logs, {from_backup} with a frame from a backup");
 }
 
 /// Returns whether a start finds less without the unfinished files.

@@ -102,9 +102,9 @@ fn judge(test: &str, program: &[Act], options: Options, lie: Lie, draws: &mut Dr
 }
 
 /// Segments of one batch, of a few batches, and one for all. The space is reserved or not, and may be zeroed ahead.
-fn layouts() -> [Options; 8] {
+fn layouts() -> impl Iterator<Item = Options> {
     let zeroed = |zero_ahead_bytes, segment_bytes| Options { zero_ahead_bytes, ..options(segment_bytes, true) };
-    [
+    let all = [
         options(2_048, true),
         options(2_048, false),
         options(8_192, true),
@@ -113,7 +113,10 @@ fn layouts() -> [Options; 8] {
         zeroed(64 << 10, 2_048),  // ahead of batches of one sector
         zeroed(256 << 10, 4_096), // ahead of batches of up to four sectors
         zeroed(1 << 20, 8_192),   // ahead of all batches
-    ]
+    ];
+    // A low effort takes one that is not reserved, and one that is zeroed.
+    let (first, stride) = squall_effort::pick((1, 5), (0, 1));
+    all.into_iter().skip(first).step_by(stride)
 }
 
 #[test]
@@ -167,8 +170,7 @@ fn a_folder_that_is_not_synced_is_noticed() {
 /// The next boot sees the batch in the page cache, and writes it again before it relies on it.
 #[test]
 fn a_batch_whose_sync_failed_may_stay() {
-    judge("not-taken-back", &PROGRAM, options(8_192, true), Lie::NothingTakenBack, &mut Draws(squall_effort::seed()))
-        .unwrap();
+    judge("not-taken-back", &PROGRAM, options(8_192, true), Lie::NothingTakenBack, &mut Draws(squall_effort::seed())).unwrap();
 }
 
 /// The syncs of the next boot succeed, but do not make the batch durable.

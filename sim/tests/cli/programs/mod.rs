@@ -104,7 +104,8 @@ fn a_failure_is_replayed_shrunk_and_drawn_and_its_plan_guards_another_build() {
 fn crash_points_show_a_missing_sync_of_a_folder() {
     let Some(folder) = with("counter", "points") else { return };
     folder.write("once.ron", r#"Scenario(nodes: 1, safety: "100ms", clients: [Kv()])"#);
-    expect(&folder, "crashpoints once.ron --seed 1 --every 3 --node './counter alone well'", 0, "all well");
+    let stride = squall_effort::pick(9, 3);
+    expect(&folder, &format!("crashpoints once.ron --seed 1 --every {stride} --node './counter alone well'"), 0, "all well");
     expect(&folder, "crashpoints once.ron --seed 1 --node './counter alone no-folder-sync'", 10, "the sum is behind");
 }
 

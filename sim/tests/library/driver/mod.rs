@@ -31,7 +31,7 @@ fn servers_keep_their_promises_among_mock_clients_and_on_narrow_links() {
 }
 
 fn with_keys<F: Future<Output = Verdict> + Send + 'static>(keys: u64, judge: fn(MockEnv) -> F) {
-    for key in 0..keys {
+    for key in 0..squall_effort::pick(keys / 8, keys) {
         let runtime = Runtime::with_seed_and_config(key, madsim::Config::default());
         let verdict = runtime.block_on(runtime.create_node().build().spawn(judge(MockEnv::new(key))));
         assert_eq!(verdict.expect("nobody aborts it"), Ok(()), "key {key}");

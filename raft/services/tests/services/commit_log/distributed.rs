@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use squall_raft::server::handle::{Builder, restore};
 use squall_raft::server::network::{MemNetwork, Standard};
@@ -203,7 +204,8 @@ async fn readers_of_the_time_before_a_restore_get_an_error() {
     }
     let saved = backup(&log).await;
     append(&log, 5..9).await;
-    let (mut running, folder) = (log.follow(9), cluster.folder.join("0"));
+    // A consumer asks again after each time limit, and only then concludes that its cluster is gone.
+    let (mut running, folder) = (log.within(Duration::from_secs(1)).follow(9), cluster.folder.join("0"));
     for member in &cluster.members {
         member.shutdown().await.unwrap();
     }

@@ -15,6 +15,7 @@ use squall_raft::types::LogIndex;
 
 use self::sample::{Files, Outcome, Sample, damaged_beside, frames, outcome, recover, small};
 use crate::disk::Draws;
+use crate::store::damage::flipped_bits;
 use crate::store::model::Do;
 
 /// Votes, entries of one and of several sectors, truncations within and across segments, and a purge that removes segments.
@@ -92,7 +93,7 @@ fn a_flipped_bit_in_any_file_is_reported_or_harmless() {
         let (mut refused, mut damaged, mut whole) = (0, 0, 0);
         for (at, (name, content)) in sample.files().iter().enumerate() {
             for byte in 0..content.len() {
-                for bit in 0..8 {
+                for bit in flipped_bits(byte) {
                     let mut flipped = content.clone();
                     flipped[byte] ^= 1 << bit;
                     let what = format!("bit {bit} of byte {byte} of {name}");
@@ -107,7 +108,8 @@ fn a_flipped_bit_in_any_file_is_reported_or_harmless() {
                 }
             }
         }
-        assert!([refused, damaged, whole].iter().all(|count| *count > 5_000), "{refused}, {damaged}, {whole}");
+        let least = 625 * flipped_bits(0).len();
+        assert!([refused, damaged, whole].iter().all(|count| *count > least), "{refused}, {damaged}, {whole}");
     }
 }
 
@@ -336,7 +338,7 @@ fn any_other_byte_at_the_edges_of_a_sector_is_reported_unless_it_makes_the_last_
         for (at, (name, content)) in sample.files().iter().enumerate() {
             let edges = (0..content.len()).filter(|byte| matches!(byte % SECTOR_BYTES, 0..4 | 508..));
             for byte in edges {
-                for value in 0..=255 {
+                for value in (0..=255).step_by(squall_effort::pick(17, 1)) {
                     let mut changed = content.clone();
                     changed[byte] = value;
                     let what = format!("byte {byte} of {name} became {value}");
