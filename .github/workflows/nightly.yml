@@ -1,5 +1,5 @@
-# The same scenarios under many more seeds than a push can wait for. What fails is kept as an artifact: a seed
-# file that `cargo run --release -- replay FILE` runs again.
+# The same scenarios under many more seeds than a push can wait for. What fails is kept as an artifact: a record
+# that `cargo run --release -- replay FILE` runs again.
 name: nightly
 on:
   schedule:
@@ -9,7 +9,7 @@ permissions:
   contents: read
 env:
   CARGO_TERM_COLOR: never
-  SQUALL_NIGHTLY: "1"
+  SQUALL_EFFORT: nightly
   SQUALL_SEEDS: "500"
 jobs:
   # The slow steps of the script, which rarely fail.
@@ -21,7 +21,7 @@ jobs:
         with:
           # The check of the public interface takes the last release from the history.
           fetch-depth: 0
-      - run: env -u SQUALL_SEEDS -u SQUALL_NIGHTLY .ci/run nightly
+      - run: env -u SQUALL_SEEDS -u SQUALL_EFFORT .ci/run nightly
       - uses: actions/upload-artifact@v4
         if: failure()
         with:
@@ -92,6 +92,30 @@ jobs:
         with:
           name: nightly-failures
           path: nightly-failures/
+          if-no-files-found: ignore
+  # A hunt in each test target that draws seeds. The job `tests` searches with those of the property tests and crash images.
+  hunt:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { name: scenarios, squall: "cargo run --release --" }
+          - { name: objects, squall: "cargo test --test objects_storm -- squall" }
+          - { name: commit-log, squall: "cargo test --test commit_log_storm -- squall" }
+          - { name: bank, squall: "cargo test --manifest-path sim/examples/bank/Cargo.toml --test storm -- squall" }
+          - { name: gossip, squall: "cargo test --manifest-path sim/examples/gossip/Cargo.toml --test storm -- squall" }
+          - { name: primary-backup, squall: "cargo test --manifest-path sim/examples/primary-backup/Cargo.toml --test storm -- squall" }
+          - { name: shop, squall: "cargo test --manifest-path sim/examples/shop/Cargo.toml --test storm -- squall" }
+    steps:
+      - uses: actions/checkout@v4
+      - run: ${{ matrix.squall }} hunt --time-limit 60m --out "$PWD/found" --report "$PWD/found"
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: nightly-hunt-${{ matrix.name }}
+          path: found/
           if-no-files-found: ignore
   # Other people's engines. Only a cause without an open record fails the job.
   engines:
