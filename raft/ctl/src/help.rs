@@ -18,7 +18,8 @@ pub fn faults<P: clap::Parser>() -> Vec<String> {
         if examples.is_empty() {
             faults.push(format!("no example: {}", command.get_name()));
         }
-        faults.extend(examples.iter().filter_map(|example| Some(P::try_parse_from(example.split_whitespace()).err()?.to_string())));
+        faults
+            .extend(examples.iter().filter_map(|example| Some(P::try_parse_from(example.split_whitespace()).err()?.to_string())));
 
         commands.extend(command.get_subcommands().filter(|it| !it.is_hide_set() && it.get_name() != "help").cloned());
     }

@@ -171,7 +171,8 @@ pub(super) fn accepts(found: &AcceptsJson) -> String {
         if found.damaged.len() > IDS_MAX {
             ids.push(format!("and {} more", found.damaged.len() - IDS_MAX));
         }
-        out += &format!("a peer must send {} again, because of damage: {}\n", entries(found.damaged.len() as u64), ids.join(", "));
+        out +=
+            &format!("a peer must send {} again, because of damage: {}\n", entries(found.damaged.len() as u64), ids.join(", "));
     }
     if found.lacks_snapshot {
         out += "no whole snapshot has the purged entries, so one must come from a peer\n";
