@@ -20,7 +20,7 @@ fn bundled() -> Vec<Source> {
 }
 
 /// The scenarios whose runs are compared with runs in fresh processes: a sample, or all ten times at night.
-/// What a process keeps from earlier runs hardly depends on the scenario.
+/// The state that a process keeps from earlier runs hardly depends on the scenario.
 fn compared() -> Vec<Source> {
     let (times, step) = if squall_effort::is_nightly() { (10, 1) } else { (1, squall_effort::pick(63, 7)) };
     (0..times).flat_map(|_| bundled().into_iter().step_by(step)).collect()
