@@ -22,6 +22,10 @@ fn main() -> ExitCode {
     let arguments = Arguments::from_args();
     let root = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../seeds");
     let files = match replay::files(&root) {
+        Ok(files) if files.is_empty() => {
+            eprintln!("{}: found no record, expected those of this repository", root.display());
+            return ExitCode::from(2);
+        }
         Ok(files) => files,
         Err(error) => {
             eprintln!("{}: {error}", root.display());
@@ -41,6 +45,9 @@ fn main() -> ExitCode {
 
 fn check(path: &Path) -> Result<(), Failed> {
     let record = Record::read(path)?;
+    if record.is_edited() {
+        return Err(format!("{}: found an edited plan, expected the one that was recorded", path.display()).into());
+    }
     let millions = |text: String| text.parse::<u32>().map_err(|_| format!("SQUALL_RETRY: found {text:?}, expected a number"));
     let millions = std::env::var("SQUALL_RETRY").ok().map(millions).transpose()?;
     // The search for a failure that must be there needs its whole budget.

@@ -206,7 +206,7 @@ pub fn most_receipts_are_valid_in_each_form() {
 }
 
 pub fn a_record_with_a_stale_receipt_shrinks_and_replays() {
-    let (package, broken) = (Package::new("stale", ""), ("receipts", "twice"));
+    let (package, broken) = (Package::new("stale-receipt", ""), ("receipts", "twice"));
     has(&package.run(broken, "squall run --seed 1", 12), &["done twice", " 4 operations"]);
     let path = package.0.join(package.record());
     let text = std::fs::read_to_string(&path).expect("a record");

@@ -275,7 +275,9 @@ fn a_raft_with_drawn_ids_passes_and_gets_orders() {
     let faults = r#"faults: [(when: At("350ms"), what: Change(without: Follower))], sometimes: ["members_changed"],"#;
     let package = Package::new("raft", faults);
     package.run(("raft", ""), "squall run --strict", 0);
-    package.run(("raft", ""), "squall hunt stray-messages quiet-healing members/any disks/lost-promises --runs 60 --seed 1", 0);
+    let runs = squall_effort::pick(8, 60);
+    let hunt = format!("squall hunt stray-messages quiet-healing members/any disks/lost-promises --runs {runs} --seed 1");
+    package.run(("raft", ""), &hunt, 0);
 }
 
 fn a_removed_node_of_a_raft_returns_empty() {
@@ -370,5 +372,8 @@ fn main() -> ExitCode {
         a_healthy_quorum_of_a_raft_must_serve_beside_a_lasting_fault,
         mistakes_in_a_raft_are_named,
     ];
-    libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
+    // Two tests mostly wait for a limit. This runner does not read the variable that lets others run meanwhile.
+    let mut arguments = Arguments::from_args();
+    arguments.test_threads = arguments.test_threads.or_else(|| std::env::var("RUST_TEST_THREADS").ok()?.parse().ok());
+    libtest_mimic::run(&arguments, trials).exit_code()
 }

@@ -34,6 +34,12 @@ fn brief(name: &str, more: &str) -> Named {
     Named { name: name.to_owned(), scenario: Scenario::parse(name, &text).expect("a valid scenario") }
 }
 
+/// As [`brief`], but with few operations, for the tests that count hundreds of runs.
+fn sparse(name: &str, more: &str) -> Named {
+    let text = format!(r#"Scenario(nodes: 3, safety: "600ms", clients: [Kv(count: 1, load: Rate(per_second: 20))], {more})"#);
+    Named { name: name.to_owned(), scenario: Scenario::parse(name, &text).expect("a valid scenario") }
+}
+
 fn sweep<S: Subject + Sync>(subject: &S, scenarios: &[Named], seeds: Range<u64>, how: How) -> Report {
     let jobs: Vec<Job> =
         seeds.flat_map(|seed| (0..scenarios.len()).map(move |scenario| Job { scenario, seed, twice: false })).collect();
@@ -210,10 +216,10 @@ fn a_cluster_that_is_not_well_in_time_stalls() {
 #[test]
 fn the_worst_verdict_of_several_scenarios_is_the_campaigns() {
     let all = [
-        (Verdict::Pass, brief("fine", "")),
-        (Verdict::Vacuous, brief("vacuous", r#"sometimes: ["leader_killed"]"#)),
-        (Verdict::Liveness, brief("stalls", "expect: Stalls")),
-        (Verdict::Safety, brief("violates", r#"expect: Violates("log-matching")"#)),
+        (Verdict::Pass, sparse("fine", "")),
+        (Verdict::Vacuous, sparse("vacuous", r#"sometimes: ["leader_killed"]"#)),
+        (Verdict::Liveness, sparse("stalls", "expect: Stalls")),
+        (Verdict::Safety, sparse("violates", r#"expect: Violates("log-matching")"#)),
     ];
     // Scenarios are added from the mildest to the worst. Each added one decides the verdict, in whatever order they are listed.
     for end in 1..=all.len() {
@@ -243,7 +249,7 @@ fn a_run_that_reaches_an_excluded_mark_fails() {
 fn a_rare_mark_is_searched_for_before_it_counts_as_missing() {
     let rare =
         r#"faults: [(when: At("450ms"), lasts: "50ms", chance_ppm: 50_000, what: Kill(Leader))], sometimes: ["leader_killed"]"#;
-    let scenarios = [brief("fine", ""), brief("never", r#"sometimes: ["leader_killed"]"#), brief("rare", rare)];
+    let scenarios = [sparse("fine", ""), sparse("never", r#"sometimes: ["leader_killed"]"#), sparse("rare", rare)];
     let kills = |seed| !Plan::draw("rare", &scenarios[2].scenario, seed).faults.is_empty();
     let is_unlucky = |base: &u64| !(*base..base + RUNS_FOR_MARKS).any(kills) && (*base..base + 2 * RUNS_FOR_MARKS).any(kills);
     let base = (0..).find(is_unlucky).expect("some seeds");
@@ -282,7 +288,7 @@ fn runs_without_a_core_that_pile_up_by_chance_are_not_vacuous() {
 
 /// The sums of 20 seeds and of the search after them.
 fn searched(fields: &str, is_stopped: bool) -> Tally {
-    let scenarios = [brief("searched", fields)];
+    let scenarios = [sparse("searched", fields)];
     let jobs: Vec<Job> = (0..RUNS_FOR_MARKS).map(|seed| Job { scenario: 0, seed, twice: false }).collect();
     let (sums, stop) = (Sums::new(&scenarios), AtomicBool::new(false));
     let sweep = Sweep { scenarios: &scenarios, jobs: &jobs, workers: 2, how: How::default(), stop: &stop };

@@ -257,14 +257,6 @@ fn a_record_of_a_release_that_knew_fewer_fields_is_not_edited() {
     }
 }
 
-/// Many releases wrote these records, and their plans were never edited.
-#[test]
-fn no_plan_in_the_repository_is_edited() {
-    let files = files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../seeds")).unwrap();
-    let edited: Vec<_> = files.iter().filter(|path| Record::read(path).unwrap().is_edited()).collect();
-    assert!(files.len() >= 48 && edited.is_empty(), "{edited:?}");
-}
-
 fn folder(test: &str) -> PathBuf {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("records").join(test);
     if path.exists() {
