@@ -191,6 +191,7 @@ impl<P: Protocol, Q: Clone + Debug + Serialize + DeserializeOwned + 'static, A: 
             Some(call) => Err(format!("found a call of `{call}`, expected it only after `Storm::serving`")),
             None => guarded(system::<P>(&self.name), self.workload, self.rules),
         };
+        crate::harness::note_if_unoptimised();
         crate::harness::main(&self.name, system, Some(self.bundled), None, Location::caller())
     }
 }

@@ -21,3 +21,10 @@ use squall_core::{arena, disk, network, run, runner, system, systems, world};
 use squall_entropy as entropy;
 use squall_handles as handle;
 use squall_language::{extras, plan, scenario};
+
+/// Returns whether this crate was compiled without optimisation. The runs of a user's system spend most of their time in it.
+#[doc(hidden)]
+#[must_use]
+pub fn is_unoptimised() -> bool {
+    option_env!("SQUALL_OPT_LEVEL") == Some("0")
+}

@@ -262,6 +262,7 @@ impl<M: Testable> Storm<M> {
     pub fn main(self) -> ExitCode {
         let Self { name, bundled, seeds, rules, actors, old, is_bare } = self;
         let new = Version { code: Arc::new(rules), actors };
+        note_if_unoptimised();
         main(&name, old.and_then(|old| application::system(&name, new, old, is_bare)), bundled, seeds, Location::caller())
     }
 }
@@ -271,6 +272,17 @@ impl<M: Testable> Storm<M> {
 #[track_caller]
 pub fn subject_main<S: Subject + Sync>(name: &str, subject: S, bundled: &[&str]) -> ExitCode {
     main(name, Ok(Box::new(subject)), Some(bundled.iter().map(|name| (*name).to_owned()).collect()), None, Location::caller())
+}
+
+/// Tells why the tests will be slow. A command stays silent, because it may start further copies of this program.
+pub(crate) fn note_if_unoptimised() {
+    let is_command = std::env::args_os().nth(1).is_some_and(|first| first == PREFIX);
+    if squall_harness::is_unoptimised() && !is_command {
+        squall_ctl::terminal::err(format_args!(
+            "note: `squall-harness` is not optimised, so these tests take several times as long. The README of `squall-sim` has \
+             the lines for `[profile.dev.package]`, under \"Your own state machine\".\n"
+        ));
+    }
 }
 
 /// Runs the test target of a system, or says why there is no such system.
