@@ -221,7 +221,7 @@ impl Failures {
         let (file, error) = written.map_or((None, None), |written| written.map_or_else(|e| (None, Some(e)), |f| (Some(f), None)));
         let name = judged.plan.scenario.clone();
         let replay = file.as_ref().map_or_else(|| again.to_owned(), |file| replay_command(file));
-        let (what, _) = failure.headed();
+        let (what, _) = failure.headlined();
         let line = match (&file, &error) {
             (Some(file), _) => format!("{name} seed {seed}: {what}, recorded in {}", file.display()),
             (None, Some(error)) => format!("{name} seed {seed}: {what}, NOT recorded: {error}; again: {replay}"),
@@ -292,7 +292,7 @@ pub(crate) fn describe(first: &Judged, recorded: Option<&Judged>, how: Option<Ho
     let shrunk = recorded.filter(|recorded| recorded.plan != first.plan);
     let (judged, origin) = shrunk.map_or((first, "drawn"), |shrunk| (shrunk, "shrunk to"));
     let Some(failure) = &judged.failure else { return String::new() };
-    let (name, (headline, message)) = (&judged.plan.scenario, failure.headed());
+    let (name, (headline, message)) = (&judged.plan.scenario, failure.headlined());
     let head = format!("{name} seed {}: {headline}", first.plan.seed);
     let evidence = evidence(judged, &how.map(|how| story(judged, how)).unwrap_or_default());
     let body = brief::times(&format!("  {message}\n  {origin}: {}\n", judged.plan.summary()));

@@ -257,7 +257,7 @@ fn show(replayed: &Replayed, story: &[String]) {
     match failure {
         None => eprintln!("{}", replayed.judged.verdict().name()),
         Some(failure) => {
-            let (what, message) = failure.headed();
+            let (what, message) = failure.headlined();
             eprintln!("{what}: {}", super::brief::times(message));
             eprint!("{}", super::failures::evidence(&replayed.judged, story));
         }

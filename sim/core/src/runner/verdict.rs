@@ -120,16 +120,22 @@ pub struct Failure {
 }
 
 impl Failure {
-    /// The headline, and the rest of the message. A user's own check has its name in quotes.
+    /// The name of what is violated, and the rest of the message. A user's own check has its name in quotes.
     #[doc(hidden)]
     #[must_use]
-    pub fn headed(&self) -> (String, &str) {
+    pub fn headed(&self) -> (&str, &str) {
         let own = self.message.strip_prefix("check ").filter(|rest| rest.starts_with('"'));
         let parts = own.and_then(|own| Some(own.split_at(own.find("\": ")? + 1)));
-        match parts {
-            Some((name, rest)) => (format!("{name} is violated"), &rest[2..]),
-            None => (headline(self.property), &self.message),
-        }
+        parts.map_or((self.property.name(), &self.message), |(name, rest)| (name, &rest[2..]))
+    }
+
+    /// The [`headline`], and the rest of the message.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn headlined(&self) -> (String, &str) {
+        let (name, rest) = self.headed();
+        let is_own = name != self.property.name();
+        (if is_own { format!("{name} is violated") } else { headline(self.property) }, rest)
     }
 }
 

@@ -26,7 +26,7 @@ pub(crate) fn html(
     ends_early: bool,
 ) -> io::Result<String> {
     let (Chronicle { entries, skipped, before, probe }, course) = (chronicle, &chronicle.probe.course);
-    let verdict = probe.failure.as_ref().map_or_else(|| "pass".to_owned(), |failure| failure.headed().0);
+    let verdict = probe.failure.as_ref().map_or_else(|| "pass".to_owned(), |failure| failure.headlined().0);
     let title = format!("{} seed {}: {verdict}", cut(&plan.scenario, 100), plan.seed);
     let event = |it: &Entry| json!([it.at_ns / 1_000, it.number, it.node, kind(it.kind), it.cause, it.text, it.state]);
     let fault = |it: &Struck| json!([it.at_ns / 1_000, it.ends_ns / 1_000, it.nodes, plan.faults[it.fault].what.kind()]);
