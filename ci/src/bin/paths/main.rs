@@ -87,7 +87,8 @@ impl Lines {
         let start = format!("of!({} {}", syntax.this, syntax.generics(&[&scope], None)?);
         if of_trait.is_null() {
             for member in syntax.item.all(&block["items"]) {
-                if syntax::types_of(&member.inner().1["generics"]).next().is_none() {
+                let own = &member.inner().1["generics"];
+                if syntax::types_of(own).next().is_none() && list(&own["where_predicates"]).is_empty() {
                     self.add(start.clone(), "has", member.name());
                 } else {
                     self.add_call(syntax, generics, None, member);
