@@ -65,7 +65,8 @@ impl Settings {
             variable(name).map(parse).transpose()
         };
         let seed_count = number("SQUALL_SEEDS", 1, 1_000_000)?;
-        let is_drawn = seed_count.is_some() || variable("CI").is_some();
+        let is_in_ci = variable("CI").is_some_and(|value| !["", "0", "false"].contains(&value.as_str()));
+        let is_drawn = seed_count.is_some() || is_in_ci;
         // The rest of the range is room for the seeds that follow the first one.
         let seed = number("SQUALL_SEED", 0, u64::MAX / 2)?.or((!is_drawn).then_some(FIXED_SEED));
         Ok(Self { effort, seed, seed_count })
@@ -143,6 +144,7 @@ mod tests {
         assert_eq!(seed(&[]), Ok(Some(1)));
         assert_eq!(seed(&[("SQUALL_EFFORT", "full")]), Ok(Some(1)));
         assert_eq!(seed(&[("CI", "true")]), Ok(None));
+        assert_eq!(seed(&[("CI", "false")]), Ok(Some(1)));
         assert_eq!(seed(&[("SQUALL_SEEDS", "5")]), Ok(None));
         assert_eq!(seed(&[("CI", "true"), ("SQUALL_SEEDS", "5"), ("SQUALL_SEED", "7")]), Ok(Some(7)));
     }
