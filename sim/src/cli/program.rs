@@ -12,7 +12,7 @@ use crate::extras::ScenarioExtras;
 use crate::programs::{self, Options};
 use crate::scenario::error::read_file;
 use crate::scenario::{self, ScenarioError, Source};
-use crate::seeds::record::Record;
+use crate::seeds::record::{self, Record};
 
 /// The argument in front of a command in a user's test target. Without it, arguments choose tests.
 #[cfg(feature = "harness")]
@@ -39,7 +39,11 @@ impl Program {
 
     /// Reads a scenario.
     pub fn read(&self, source: &Source) -> Result<(Named, ScenarioExtras), ScenarioError> {
-        self.system.read(source, scenario::load::is_bundled(source))
+        let explain = |error| match record::is_record(&source.text) {
+            true => ScenarioError::of_file(&*source.file, "a record", "a scenario; `replay` without `--seed` runs a record"),
+            false => error,
+        };
+        self.system.read(source, scenario::load::is_bundled(source)).map_err(explain)
     }
 
     /// Reads a record, which must be one of this system.

@@ -144,9 +144,7 @@ fn record(arguments: &Replay) -> Result<Option<Record>, Refused> {
         return Ok(None);
     }
     let text = read_file(path)?;
-    // No scenario has this field. So a record that was cut short is still refused as a record.
-    let is_record = text.lines().any(|line| line.trim_start_matches(['\u{feff}', '(', ' ', '\t']).starts_with("format:"));
-    if is_record { Ok(Some(program().parse_record(&arguments.what, &text)?)) } else { Ok(None) }
+    if crate::seeds::record::is_record(&text) { Ok(Some(program().parse_record(&arguments.what, &text)?)) } else { Ok(None) }
 }
 
 fn seed(arguments: &Replay) -> Result<(Replayed, How), Refused> {

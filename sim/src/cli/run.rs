@@ -116,7 +116,8 @@ pub(super) fn default_seed() -> Result<u64, Refused> {
 
 /// The value of an environment variable, if it is set.
 pub(crate) fn number(variable: &str) -> Result<Option<u64>, String> {
-    let number = |text: String| text.parse().map_err(|_| format!("{variable}: found {text:?}, expected a number"));
+    let number =
+        |text: String| text.parse().map_err(|_| format!("{variable}: found {text:?}, expected a number from 0 to 2^64 - 1"));
     std::env::var(variable).ok().map(number).transpose()
 }
 

@@ -349,6 +349,12 @@ impl Record {
     }
 }
 
+/// Tells a record from a scenario, by a field that no scenario has. So a record that was cut short is still a record.
+#[cfg(feature = "cli")]
+pub(crate) fn is_record(text: &str) -> bool {
+    text.lines().any(|line| line.trim_start_matches(['\u{feff}', '(', ' ', '\t']).starts_with("format:"))
+}
+
 /// The name of the user's system that a record's text names, and the text without that field.
 pub(crate) fn split_system(text: &str) -> Option<(String, String)> {
     // Most records name none, and some have megabytes.

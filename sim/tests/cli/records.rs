@@ -60,6 +60,15 @@ fn a_few_failures_of_a_kind_are_recorded_and_all_are_told() {
 }
 
 #[test]
+fn a_record_in_the_place_of_a_scenario_is_named() {
+    let (folder, file, _) = recorded("no-scenario");
+    for arguments in [&["run", &file][..], &["replay", &file, "--seed", "4"]] {
+        let said = folder.squall(arguments);
+        assert!(said.code == 2 && said.err.contains("found a record, expected a scenario"), "{said:?}");
+    }
+}
+
+#[test]
 fn in_ci_the_plan_is_printed_whole() {
     let (folder, file, quiet) = recorded("in-ci");
     let output =

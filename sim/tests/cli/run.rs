@@ -95,7 +95,7 @@ fn seeds_are_drawn_from_a_base_that_is_printed() {
     let [one, other] = [(); 2].map(|()| Said::new(&command.env_remove("SQUALL_SEED").output().unwrap()).json());
     assert_ne!(one["base_seed"], other["base_seed"], "drawn anew at each start");
     let refused = Said::new(&command.env("SQUALL_SEED", "seven").output().unwrap());
-    assert_eq!((refused.code, refused.only_line()), (2, r#"SQUALL_SEED: found "seven", expected a number"#));
+    assert_eq!((refused.code, refused.only_line()), (2, r#"SQUALL_SEED: found "seven", expected a number from 0 to 2^64 - 1"#));
     let twenty = folder.squall(&["run", "brief.ron", "--json"]).json();
     assert_eq!(twenty["runs"].as_u64(), Some(20), "20 if nobody says otherwise");
 }
