@@ -278,7 +278,7 @@ pub(crate) fn write(record: Record, cause: &Cause, folder: &Path) -> Result<Path
 }
 
 /// The cause with which a record fails in this build. Its message may have the wording of another one.
-pub(super) fn cause_of(record: &Record) -> Result<Option<Cause>, Refused> {
+pub(crate) fn cause_of(record: &Record) -> Result<Option<Cause>, Refused> {
     Ok(program().system.judge(Arc::new(record.plan.clone()), how_of(record), &|_| ())?.cause)
 }
 

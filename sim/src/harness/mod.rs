@@ -119,8 +119,8 @@ impl<M: Testable> Storm<M> {
     }
 
     /// Tests each scenario with these seeds, instead of 20 random ones. `SQUALL_SEED` still sets the first seed, and
-    /// `SQUALL_SEEDS` their number. With fewer than 20, the retries of a record are shorter by the same share.
-    /// The commands of `squall` draw their own seeds.
+    /// `SQUALL_SEEDS` their number. With fewer than 20, a scenario need not reach its marks, and the retries of a record are
+    /// shorter by the same share. The commands of `squall` draw their own seeds.
     pub const fn seeds(mut self, seeds: Range<u64>) -> Self {
         self.seeds = Some(seeds);
         self
@@ -274,13 +274,17 @@ pub fn subject_main<S: Subject + Sync>(name: &str, subject: S, bundled: &[&str])
     main(name, Ok(Box::new(subject)), Some(bundled.iter().map(|name| (*name).to_owned()).collect()), None, Location::caller())
 }
 
-/// Tells why the tests will be slow. A command stays silent, because it may start further copies of this program.
+/// Tells why the tests, a campaign or a hunt will be slow.
 pub(crate) fn note_if_unoptimised() {
-    let is_command = std::env::args_os().nth(1).is_some_and(|first| first == PREFIX);
-    if squall_harness::is_unoptimised() && !is_command {
+    let arguments = Vec::from_iter(std::env::args_os().skip(1));
+    let has_many_runs = match &arguments[..] {
+        [first, command, ..] if first == PREFIX => command == "run" || command == "hunt",
+        _ => !arguments.iter().any(|argument| argument == "--list" || argument == "--help"),
+    };
+    if has_many_runs && squall_harness::is_unoptimised() {
         squall_ctl::terminal::err(format_args!(
-            "note: `squall-harness` is not optimised, so these tests take several times as long. The README of `squall-sim` has \
-             the lines for `[profile.dev.package]`, under \"Your own state machine\".\n"
+            "note: the simulator is not optimised, so these runs take several times as long. Copy all of \
+             `[profile.dev.package]` from \"Your own state machine\" in the README of `squall-sim`.\n"
         ));
     }
 }

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
 
 use libtest_mimic::{Arguments, Completion, Failed, Trial};
 use squall_checkers::printable::counted;
@@ -38,12 +38,22 @@ const RETRY_EVENTS: u64 = 50_000;
 /// Lines about records that did not simply replay. They follow the results, so that they break no line of those.
 static NOTES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
+/// The open records, with the causes of their failures in this build. A record that cannot be read fails its own test.
+static OPEN_RECORDS: LazyLock<Vec<(PathBuf, Cause)>> = LazyLock::new(|| {
+    let with_cause = |path: PathBuf| {
+        let record = program().record(&path).ok().filter(|record| matches!(record.status, Status::Open(_)))?;
+        Some((path, failures::cause_of(&record).ok()??))
+    };
+    replay::files(Path::new(failures::OUT)).unwrap_or_default().into_iter().filter_map(with_cause).collect()
+});
+
 pub(super) fn main(command: &'static str, seeds: Option<Range<u64>>) -> ExitCode {
     panics::keep_quiet();
     shell::set_command(command);
     crate::cli::logging::install_subscriber(false);
     let arguments = Arguments::from_args();
-    let code = trials(seeds).map_or_else(|why| refuse(&why), |trials| libtest_mimic::run(&arguments, trials).exit_code());
+    let code =
+        trials(seeds, &arguments).map_or_else(|why| refuse(&why), |trials| libtest_mimic::run(&arguments, trials).exit_code());
     squall_ctl::terminal::err(format_args!("{}", NOTES.lock().unwrap_or_else(PoisonError::into_inner).concat()));
     code
 }
@@ -58,49 +68,66 @@ pub(super) fn refuse(why: &str) -> ExitCode {
     ExitCode::from(crate::cli::USAGE)
 }
 
-/// The first seed of each scenario, and the number of its seeds. The environment overrides the seeds that the target has `given`.
-fn base_and_count(given: Option<Range<u64>>) -> Result<(u64, u64), String> {
-    let base = number("SQUALL_SEED")?.or(given.as_ref().map(|seeds| seeds.start)).unwrap_or_else(run::drawn);
-    let (count, origin) = match number("SQUALL_SEEDS")? {
-        Some(count) => (count, "SQUALL_SEEDS"),
-        None => (given.map_or(RUNS_FOR_MARKS, |seeds| seeds.end.saturating_sub(seeds.start)), "the length of `seeds`"),
-    };
-    if !(1..=SEEDS_MAX).contains(&count) {
-        return Err(format!("{origin}: found {count}, expected 1 to {SEEDS_MAX}"));
+/// The first seed of each scenario, unless it is to be drawn, and the number of its seeds. The environment overrides the seeds
+/// that the target has `given`.
+fn base_and_count(given: Option<Range<u64>>) -> Result<(Option<u64>, u64), String> {
+    let length = given.as_ref().map_or(RUNS_FOR_MARKS, |seeds| seeds.end.saturating_sub(seeds.start));
+    if let Some(seeds) = given.as_ref().filter(|_| !(1..=SEEDS_MAX).contains(&length)) {
+        return Err(format!("Storm::seeds: found {seeds:?}, expected a range of 1 to {SEEDS_MAX} seeds"));
     }
-    Ok((base, count))
+
+    let count = number("SQUALL_SEEDS")?.unwrap_or(length);
+    if !(1..=SEEDS_MAX).contains(&count) {
+        return Err(format!("SQUALL_SEEDS: found {count}, expected 1 to {SEEDS_MAX}"));
+    }
+    Ok((number("SQUALL_SEED")?.or(given.map(|seeds| seeds.start)), count))
 }
 
-fn trials(seeds: Option<Range<u64>>) -> Result<Vec<Trial>, String> {
+/// Draws the first seed. It is printed before any run, because an abort of the user's code would leave no other trace of it.
+fn draw_base(arguments: &Arguments) -> u64 {
+    let base = run::drawn();
+    if !arguments.list {
+        squall_ctl::terminal::err(format_args!("these tests have drawn their seed; SQUALL_SEED={base} repeats them\n"));
+    }
+    base
+}
+
+fn trials(seeds: Option<Range<u64>>, arguments: &Arguments) -> Result<Vec<Trial>, String> {
     // A target that names its seeds has chosen its effort.
     let retried_seeds = seeds.as_ref().map_or(RUNS_FOR_MARKS, |seeds| seeds.end.saturating_sub(seeds.start).min(RUNS_FOR_MARKS));
     let (base, count) = base_and_count(seeds)?;
+    let base = base.unwrap_or_else(|| draw_base(arguments));
     let shrink = number("SQUALL_SHRINK")?.map_or(aftermath::SHRINK, |millions| u32::try_from(millions).unwrap_or(u32::MAX));
     let sources = (program().scenarios)().map_err(|error| error.to_string())?;
-    let of_scenario = |source: Source| Trial::test(source.name.clone(), move || scenario(&source, base, count, shrink));
+    let of_scenario = |source: Source| Trial::ignorable_test(source.name.clone(), move || scenario(&source, base, count, shrink));
     let records = replay::files(Path::new(failures::OUT)).map_err(|error| format!("{}: {error}", failures::OUT))?;
     let events = number("SQUALL_RETRY")?.map_or(retried_seeds * RETRY_EVENTS, |millions| millions.saturating_mul(1_000_000));
     let of_record = |path: PathBuf| Trial::ignorable_test(path.display().to_string(), move || regression(&path, events, shrink));
     Ok(sources.into_iter().map(of_scenario).chain(records.into_iter().map(of_record)).collect())
 }
 
-/// Stops a sweep at its first failure, and keeps that one.
+/// Stops a sweep at its first failure that no open record has, and keeps that one.
 #[derive(Default)]
 struct FailFast {
     stop: AtomicBool,
     first: OnceLock<(Judged, Cause)>,
+    /// An open record whose cause has ended a run.
+    open: OnceLock<&'static Path>,
 }
 
 impl Listener for FailFast {
     fn run_ended(&self, _: &Job, ran: &Ran) {
-        if let Some(cause) = &ran.cause {
+        let Some(cause) = &ran.cause else { return };
+        if let Some((path, _)) = OPEN_RECORDS.iter().find(|(_, open)| open == cause) {
+            self.open.get_or_init(|| path);
+        } else {
             self.first.get_or_init(|| (ran.judged.clone(), cause.clone()));
             self.stop.store(true, Ordering::Relaxed);
         }
     }
 }
 
-fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<(), Failed> {
+fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<Completion, Failed> {
     let read = Scenarios::of(source)?;
     let named = &read.named;
     let jobs = Vec::from_iter((0..count).map(|n| Job { scenario: 0, seed: base.wrapping_add(n), twice: n == 0 }));
@@ -117,6 +144,11 @@ fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<(), F
     if let Some((judged, cause)) = listener.first.get() {
         return Err(recorded(judged, cause, shrink, &again(judged.plan.seed)).into());
     }
+    if let Some(path) = listener.open.get() {
+        // Those runs have ended early, and may hide other bugs. So this is no pass.
+        note(path, &format!("{} is skipped, because it fails with the cause of this open record", source.name));
+        return Ok(Completion::ignored());
+    }
     let hits_nobody = |tally: &Tally| tally.leaders == 0 && tally.untried.values().any(|why| *why == Untried::Never);
     if !program().system.support().shows_leaders && report.tallies.iter().any(hits_nobody) {
         return Err(
@@ -124,7 +156,7 @@ fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<(), F
         );
     }
     let vacuous = summary::vacuous(named, &report, &missed);
-    if vacuous.is_empty() { Ok(()) } else { Err(format!("{} (SQUALL_SEED={base})", vacuous.trim()).into()) }
+    if vacuous.is_empty() { Ok(Completion::Completed) } else { Err(format!("{} (SQUALL_SEED={base})", vacuous.trim()).into()) }
 }
 
 /// Records a failure, shrinks it and describes it. `again` is the command that repeats it without a record.

@@ -38,19 +38,21 @@ impl Package {
         std::fs::write(self.0.join("scenarios/brief.ron"), scenario).expect("a file");
     }
 
-    /// Starts the target, checks its exit code, and returns all its output.
-    #[track_caller]
-    fn run(&self, (system, mistake): (&str, &str), arguments: &str, code: i32) -> String {
+    /// The command that starts the target.
+    fn command(&self, (system, mistake): (&str, &str), arguments: &str) -> Command {
         let mut command = Command::new(std::env::current_exe().expect("this program"));
         command.args(arguments.split_whitespace()).current_dir(&self.0).env(SYSTEM, system).env(systems::MISTAKE, mistake);
         // Only the shortest runs try their records with other seeds.
         command.env("BUG", mistake).env("SQUALL_RETRY", if system == "lone" { "1" } else { "0" });
         // The failures of this one need not become minimal, which would take long.
         command.envs((system == "store").then_some(("SQUALL_SHRINK", "1")));
-        let output = command.env("SQUALL_SEED", "1").env("SQUALL_SEEDS", "2").env_remove("CI").output().expect("it starts");
-        let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        assert_eq!(output.status.code(), Some(code), "{said}");
-        said
+        command.env("SQUALL_SEED", "1").env("SQUALL_SEEDS", "2").env_remove("CI");
+        command
+    }
+
+    #[track_caller]
+    fn run(&self, system: (&str, &str), arguments: &str, code: i32) -> String {
+        finish(&mut self.command(system, arguments), code)
     }
 
     fn record(&self) -> String {
@@ -58,6 +60,15 @@ impl Package {
         assert_eq!(files.len(), 1);
         format!("seeds/{}", files[0].file_name().display())
     }
+}
+
+/// Runs a command, checks its exit code, and returns all its output.
+#[track_caller]
+fn finish(command: &mut Command, code: i32) -> String {
+    let output = command.output().expect("it starts");
+    let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert_eq!(output.status.code(), Some(code), "{said}");
+    said
 }
 
 #[track_caller]
@@ -101,6 +112,27 @@ fn a_failure_is_recorded_replayed_and_a_regression_test_from_then_on() {
     let text = std::fs::read_to_string(package.0.join(&record)).expect("a record");
     std::fs::write(package.0.join(&record), text.replacen("Put(\"Add(", "Put(\"Plus(", 1)).expect("a file");
     has(&package.run(fixed, "seeds", 101), &["`op` \"Plus(", "expected a command of Sum"]);
+}
+
+fn a_drawn_seed_is_printed_and_repeats_the_tests() {
+    let package = Package::new("drawn", "");
+    let mut command = package.command(("invariant", "wrong"), "brief --exact");
+    let said = finish(command.env_remove("SQUALL_SEED").env("SQUALL_SEEDS", "50").env("SQUALL_SHRINK", "0"), 101);
+    let seed = said.split_once("SQUALL_SEED=").and_then(|(_, rest)| rest.split_once(" repeats them")).expect("a seed").0;
+    has(&finish(command.env("SQUALL_SEED", seed), 101), &[&format!("recorded in {}", package.record())]);
+}
+
+fn an_open_record_postpones_its_cause_and_no_other() {
+    let (package, broken) = (Package::new("postponed", ""), ("invariant", "wrong"));
+    finish(package.command(broken, "").env("SQUALL_SHRINK", "0"), 101);
+    let path = package.0.join(package.record());
+    let text = std::fs::read_to_string(&path).expect("a record");
+    std::fs::write(&path, text.replace("status: New", "status: Open(\"later\")")).expect("a file");
+    has(&package.run(broken, "", 0), &["1 passed; 0 failed; 1 ignored", "brief is skipped, because it fails with the cause"]);
+
+    // With this scenario, the same build fails in another way.
+    package.scenario(r#"never: ["read_confirmed_by_round"], operations: (Add: 0, Get: 1),"#);
+    has(&finish(package.command(broken, "").env("SQUALL_SHRINK", "0"), 101), &["1 passed; 1 failed; 0 ignored"]);
 }
 
 fn a_model_judges_the_answers() {
@@ -336,6 +368,8 @@ fn main() -> ExitCode {
     }
     let trials = trials![
         a_failure_is_recorded_replayed_and_a_regression_test_from_then_on,
+        a_drawn_seed_is_printed_and_repeats_the_tests,
+        an_open_record_postpones_its_cause_and_no_other,
         a_model_judges_the_answers,
         applications::the_queue_of_the_guide_passes_and_shows_its_own_things,
         applications::a_rule_across_members_finds_a_deposed_worker,
