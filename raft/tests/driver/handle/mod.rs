@@ -3,6 +3,7 @@
 mod admin;
 mod callers;
 mod calls;
+mod changes;
 mod clock;
 mod costs;
 mod errors;

@@ -3,7 +3,8 @@
 //! Every release reads [`Format::First`], so a value gets [`Format::Second`] only if the first one would not bring it back.
 //! That depends on the type's `Deserialize`, which the writer cannot see. So a doubtful value is decoded on trial.
 //!
-//! Not here: whether the readers know a format. Read next: `cbor` for the bytes, then `walk`, `read`, `hash`, `depth` and `rescue`.
+//! Not here: whether the readers know a format. Read next: `cbor` for the bytes, then `walk`, `read`, `hash`, `depth`,
+//! `skipped` and `rescue`.
 
 mod cbor;
 pub(super) mod depth;
@@ -11,6 +12,7 @@ mod hash;
 mod input;
 mod read;
 pub(super) mod rescue;
+pub(super) mod skipped;
 pub(super) mod sorting;
 #[cfg(test)]
 mod tests;

@@ -14,6 +14,7 @@ use bytes::Bytes;
 
 use crate::checksum::crc32c;
 use crate::server::handle::Machine;
+use crate::server::handle::encoding::skipped::skipped_field;
 use crate::server::handle::encoding::{Format, decode, decode_strictly, encode, encode_as, encoded_len};
 use crate::server::handle::survey::Level;
 use crate::server::handle::type_name::name_of;
@@ -36,16 +37,40 @@ pub(super) fn open<'a, M: Machine>(bytes: &'a [u8], what: &str) -> Result<(u32, 
     }
 }
 
-/// Returns a command, and the level that its readers need.
-pub(super) fn read_command<M: Machine>(bytes: &[u8]) -> Result<(M::Command, Level), String> {
+/// A command that this member can carry out.
+pub(super) struct Decoded<M: Machine> {
+    pub command: M::Command,
+    /// The level that its readers need.
+    pub level: Level,
+    /// True if it has this member's version, and this member would write it in fewer bytes.
+    shrinks: bool,
+}
+
+pub(super) fn read_command<M: Machine>(bytes: &[u8]) -> Result<Decoded<M>, String> {
     let (version, value) = open::<M>(bytes, "command")?;
     let unreadable = |why: &str| format!("found a command that version {} of {} cannot read ({why})", M::VERSION, name_of::<M>());
     let (command, format) = (decode_strictly(value).map_err(|why| unreadable(&why))?, Format::of(value));
-    // Serde skips fields that it does not know. They come from a newer release whose author forgot to raise the version.
-    if version == M::VERSION && encoded_len(format, &command).is_ok_and(|again| again < value.len()) {
-        return Err(unreadable("it has unknown fields"));
+
+    // Serde skips fields that it does not know, so members with different fields and one version would part in silence.
+    // A shorter encoding is only a suspicion: an alias or a local time has one, too.
+    let shrinks = version == M::VERSION && encoded_len(format, &command).is_ok_and(|again| again < value.len());
+    if shrinks && let Some(field) = skipped_field(value, &command) {
+        return Err(unreadable(&unknown_field(&field)));
     }
-    Ok((command, Level { version, format }))
+    Ok(Decoded { command, level: Level { version, format }, shrinks })
+}
+
+fn unknown_field(name: &str) -> String {
+    // The name comes from outside, and may be as long as a command.
+    let name = String::from_iter(name.chars().take(64));
+    format!("it has the unknown field {name:?}; a release that adds or removes a field needs a higher `VERSION`")
+}
+
+/// Returns the level of a command that a leader may append. Members up to 0.1.3 halt at each one that shrinks.
+pub(super) fn admit_command<M: Machine>(bytes: &[u8]) -> Result<Level, String> {
+    const SHRINKS: &str = "found a command that gets shorter when it is decoded and encoded again, expected the same length; \
+                           a filled field with `skip_deserializing` does that";
+    read_command::<M>(bytes).and_then(|decoded| if decoded.shrinks { Err(SHRINKS.to_owned()) } else { Ok(decoded.level) })
 }
 
 pub(super) fn answer<M: Machine>(value: &M::Answer) -> Bytes {

@@ -14,7 +14,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 
-use self::layout::{answer, no_answer, open, read_answer, read_command, stamp, to_first_format};
+use self::layout::{Decoded, admit_command, answer, no_answer, open, read_answer, read_command, stamp, to_first_format};
 use self::pieces::{Pieces, Trust, merged};
 use super::encoding::depth::on_large_stack;
 use super::encoding::rescue::decode_state;
@@ -47,7 +47,7 @@ impl<M: Machine> Replicated for M {
     }
 
     fn can_read(command: &[u8]) -> bool {
-        read_command::<M>(command).is_ok()
+        admit_command::<M>(command).is_ok()
     }
 
     #[inline(never)]
@@ -57,11 +57,11 @@ impl<M: Machine> Replicated for M {
 
     #[inline(never)]
     fn why_unreadable(command: &[u8]) -> Option<String> {
-        read_command::<M>(command).err()
+        admit_command::<M>(command).err()
     }
 
     fn command(bytes: &[u8]) -> Option<M::Command> {
-        read_command::<M>(bytes).ok().map(|(command, _)| command)
+        read_command::<M>(bytes).ok().map(|decoded| decoded.command)
     }
 
     fn surveyed(inner: &Typed<M>) -> Option<&dyn Surveyed> {
@@ -137,7 +137,7 @@ impl<M: Machine> Clone for Typed<M> {
 impl<M: Machine> Default for Typed<M> {
     #[inline(never)]
     fn default() -> Self {
-        let level_of = |command: &[u8]| read_command::<M>(command).ok().map(|(_, level)| level);
+        let level_of = |command: &[u8]| admit_command::<M>(command).ok();
         let board = Arc::new(Board::new(M::VERSION, level_of, to_first_format::<M>));
         Self::sharing(Arc::new(Shared { board, trust: Arc::default(), failure: OnceLock::new(), replaced: Mutex::default() }))
     }
@@ -218,7 +218,7 @@ impl<M: Machine> StateMachine for Typed<M> {
         // The leader has read the command before it wrote it, so other members carry it out. To skip it would diverge from them.
         let command =
             read_command::<M>(command).map_err(|why| self.fail(format!("entry {}: {why}; upgrade this member", at.index)));
-        let (Ok((command, level)), true) = (command, self.state().is_some()) else { return Bytes::new() };
+        let (Ok(Decoded { command, level, .. }), true) = (command, self.state().is_some()) else { return Bytes::new() };
         (self.encoded, self.pieces) = (Vec::new(), None);
         self.shared.board.note_use(level);
         if let Some(due) = self.shared.board.sample_due().filter(|due| *due < at.index) {
@@ -239,7 +239,7 @@ impl<M: Machine> StateMachine for Typed<M> {
     fn query(&self, query: &[u8]) -> Bytes {
         match (read_command::<M>(query), self.state()) {
             (Err(why), _) => no_answer(&why),
-            (Ok((query, _)), state) => state.and_then(|state| state.query(query)).map_or_else(
+            (Ok(query), state) => state.and_then(|state| state.query(query.command)).map_or_else(
                 || {
                     no_answer(&format!(
                         "found no answer in `Machine::query` of {}, expected a command that it answers",

@@ -3,6 +3,7 @@
 mod depth;
 mod fingerprints;
 mod model;
+mod skipped;
 mod types;
 
 use core::net::{IpAddr, Ipv4Addr, SocketAddr};
