@@ -2,8 +2,9 @@
 //!
 //! Not here: the content of a backup (`squall_raft::server::handle`).
 
-use std::fs::{self, File};
-use std::io::{self, Read, Write as _};
+use std::fs::{self, File, TryLockError};
+use std::io::{self, Read, Seek as _, Write as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
@@ -32,12 +33,7 @@ fn count(total: &mut u64, more: usize) {
 }
 
 pub(super) async fn backup(client: &Client, file: &Path) -> Result<Report, Stop> {
-    if file.symlink_metadata().is_ok() {
-        return Err(Refused(format!("{}: found it there already, expected the name of a new file", shell::quoted(file))).into());
-    }
-    let mut draft = file.as_os_str().to_owned();
-    draft.push(".unfinished");
-    let draft = PathBuf::from(draft);
+    let draft = Draft::claim(file)?;
     let mut written = download(client, &draft).await;
     for _ in 1..ATTEMPTS {
         if matches!(written, Err(Stop::Cluster(Failure::Refused(Refusal::NoSnapshot)))) {
@@ -49,17 +45,15 @@ pub(super) async fn backup(client: &Client, file: &Path) -> Result<Report, Stop>
     {
         written = Err(Stop::Explained(why));
     }
-    let (index, bytes) = written.inspect_err(|_| drop(fs::remove_file(&draft)))?;
-    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    fs::rename(&draft, file).and_then(|()| File::open(folder)?.sync_all()).map_err(about(file))?;
+    let (index, bytes) = written?;
+    draft.publish(file)?;
     let text = format!("{} has everything up to entry {index}, in {bytes} bytes", shell::quoted(file));
     Ok(Report::done(text, json!({ "file": file.display().to_string(), "index": index.0, "bytes": bytes })))
 }
 
-async fn download(client: &Client, draft: &Path) -> Result<(LogIndex, u64), Stop> {
-    // A draft that was left here may be open to others.
-    drop(fs::remove_file(draft));
-    let (mut file, mut bytes) = (private::file().create_new(true).open(draft).map_err(about(draft))?, 0);
+async fn download(client: &Client, draft: &Draft) -> Result<(LogIndex, u64), Stop> {
+    let (mut file, draft, mut bytes) = (&draft.file, &draft.path, 0);
+    file.set_len(0).and_then(|()| file.rewind()).map_err(about(draft))?;
     let mut backup = watched(client, client.backup()).await?;
     while let Some(piece) = backup.next().await? {
         file.write_all(&piece).map_err(about(draft))?;
@@ -67,6 +61,67 @@ async fn download(client: &Client, draft: &Path) -> Result<(LogIndex, u64), Stop
     }
     file.sync_all().map_err(about(draft))?;
     Ok((backup.index(), bytes))
+}
+
+/// The file `NAME.unfinished`, which one job holds by a lock. It is removed with this value, unless it has got its name.
+struct Draft {
+    path: PathBuf,
+    file: File,
+}
+
+impl Draft {
+    /// Makes the draft of a backup, in the place of one that an interrupted job has left.
+    fn claim(backup: &Path) -> Result<Self, Refused> {
+        let mut path = backup.as_os_str().to_owned();
+        path.push(".unfinished");
+        let path = PathBuf::from(path);
+
+        // A draft that was left here may be open to others, so it is not used again.
+        match private::file().open(&path) {
+            Ok(left) => drop(Self::lock(&path, left)?),
+            Err(_) => drop(fs::remove_file(&path)),
+        }
+        let draft = Self::lock(&path, private::file().create_new(true).open(&path).map_err(about(&path))?)?;
+        // Only now can no other job give its draft this name.
+        if backup.symlink_metadata().is_ok() {
+            return Err(Refused(format!("{}: found it there already, expected the name of a new file", shell::quoted(backup))));
+        }
+        Ok(draft)
+    }
+
+    fn lock(path: &Path, file: File) -> Result<Self, Refused> {
+        // A file system without locks lets a later job take the name away. Then `publish` refuses.
+        if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) || !is_at(&file, path) {
+            return Err(taken(path));
+        }
+        Ok(Self { path: path.to_owned(), file })
+    }
+
+    fn publish(self, backup: &Path) -> Result<(), Refused> {
+        if !is_at(&self.file, &self.path) {
+            return Err(taken(&self.path));
+        }
+        let folder = backup.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+        fs::rename(&self.path, backup).and_then(|()| File::open(folder)?.sync_all()).map_err(about(backup))
+    }
+}
+
+impl Drop for Draft {
+    fn drop(&mut self) {
+        if is_at(&self.file, &self.path) {
+            drop(fs::remove_file(&self.path));
+        }
+    }
+}
+
+/// Returns whether a path still leads to an open file.
+fn is_at(file: &File, path: &Path) -> bool {
+    let identity = |found: io::Result<fs::Metadata>| found.ok().map(|found| (found.dev(), found.ino()));
+    identity(file.metadata()).is_some_and(|own| Some(own) == identity(path.metadata()))
+}
+
+fn taken(draft: &Path) -> Refused {
+    Refused(format!("{}: found another backup at work on it, expected a name for each job", shell::quoted(draft)))
 }
 
 /// A file that shows how much of it was read.

@@ -265,6 +265,25 @@ async fn a_folder_that_existed_keeps_its_mode_and_gets_private_files() {
 }
 
 #[tokio::test]
+async fn a_second_backup_of_one_name_leaves_the_first_one_alone() {
+    let desk = Desk::new("same-name");
+    let a = start(desk.member("a")).await;
+    let (draft, line) = (desk.0.join("monday.unfinished"), format!("backup monday --at {}", a.address()));
+    fs::write(&draft, "the first half").unwrap();
+    let first = fs::File::open(&draft).unwrap();
+    first.lock().unwrap();
+    desk.says(2, &line, "found another backup at work on it").await;
+    assert_eq!((fs::read_to_string(&draft).unwrap().as_str(), desk.0.join("monday").exists()), ("the first half", false));
+
+    // Another test may start a process meanwhile, which would keep a lock that is only closed.
+    first.unlock().unwrap();
+    desk.ctl(0, &line).await;
+    desk.says(2, &line, "found it there already").await;
+    assert!(!draft.exists());
+    desk.ctl(0, "restore monday --out restored").await;
+}
+
+#[tokio::test]
 async fn status_asks_all_given_addresses() {
     let desk = Desk::new("split");
     let (a, other) = tokio::join!(start(desk.member("a")), start(desk.member("other")));
