@@ -7,6 +7,7 @@
 
 use serde::{Deserialize, Serialize};
 use squall_raft::{Applying, Machine, Raft};
+use tokio::signal::unix::{SignalKind, signal};
 
 #[derive(Default, Serialize, Deserialize)]
 struct Counter(u64);
@@ -27,6 +28,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let raft = Raft::<Counter>::builder(folder).listen(address).join(members).start().await?;
     let done = raft.apply(1).await?; // at any member, exactly once
     println!("{} at entry {}, now {}", done.answer, done.index, raft.read(|counter| counter.0).await?);
-    tokio::signal::ctrl_c().await?;
+    let mut terminate = signal(SignalKind::terminate())?; // from systemd or Kubernetes
+    tokio::select! { biased; _ = terminate.recv() => {}, _ = tokio::signal::ctrl_c() => {} }
     Ok(raft.shutdown().await?) // a leader transfers leadership first
 }

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use squall_raft::server::network::{SharedPort, Tcp};
 use squall_raft::{Applying, Machine, Raft};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::signal::unix::{SignalKind, signal};
 
 #[derive(Default, Serialize, Deserialize)]
 struct Counter(u64);
@@ -49,8 +50,15 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let raft = Raft::<Counter>::builder(folder).network(network).listen(address).join(members).start().await?;
     raft.apply(1).await?;
     let mut leadership = raft.leadership();
-    while let Some(now) = leadership.next().await {
-        println!("term {}: leader {:?}", now.term, now.leader);
+    let mut terminate = signal(SignalKind::terminate())?;
+    loop {
+        tokio::select! {
+            biased;
+            _ = terminate.recv() => return Ok(raft.shutdown().await?),
+            now = leadership.next() => match now {
+                Some(now) => println!("term {}: leader {:?}", now.term, now.leader),
+                None => return Err(raft.ended().await.into()),
+            },
+        }
     }
-    Err(raft.ended().await.into())
 }
