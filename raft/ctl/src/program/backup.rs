@@ -76,9 +76,11 @@ impl Draft {
         path.push(".unfinished");
         let path = PathBuf::from(path);
 
-        // A draft that was left here may be open to others, so it is not used again.
+        // A draft that was left here may be open to others, so it is removed. Dropping it does that under its lock.
         match private::file().open(&path) {
             Ok(left) => drop(Self::lock(&path, left)?),
+            // Another job may be making its draft just now.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(_) => drop(fs::remove_file(&path)),
         }
         let draft = Self::lock(&path, private::file().create_new(true).open(&path).map_err(about(&path))?)?;
