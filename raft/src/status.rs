@@ -93,6 +93,8 @@ pub enum ProblemKind {
     Space,
     /// The files of the state machine are damaged.
     Damage,
+    /// The member has as many clients as it may have, and refuses further ones.
+    Connections,
 }
 
 impl ProblemKind {
@@ -108,6 +110,7 @@ impl ProblemKind {
         Self::Certificate,
         Self::Space,
         Self::Damage,
+        Self::Connections,
     ];
 
     /// The name in JSON and in metrics.
@@ -124,6 +127,7 @@ impl ProblemKind {
             Self::Certificate => "certificate",
             Self::Space => "space",
             Self::Damage => "damage",
+            Self::Connections => "connections",
         }
     }
 }

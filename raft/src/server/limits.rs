@@ -7,7 +7,9 @@ use std::num::NonZeroU32;
 use thiserror::Error;
 use tokio::sync::Semaphore;
 
+use super::connecting::places;
 use super::files::OPEN_FILES_MAX;
+use super::pace::Scale;
 use super::wire::codec;
 use crate::config::Config;
 #[doc(inline)]
@@ -34,7 +36,8 @@ pub struct Limits {
     /// The kinds of messages that this member uses ([`codec::KINDS`]). A simulator lowers it to run a member of an older release.
     #[doc(hidden)]
     pub kinds: u64,
-    /// Control messages that wait for one peer. More are dropped, because a late heartbeat is useless. Default 1,024.
+    /// Control messages that wait for one peer. More are dropped, because a late heartbeat is useless. Below 16, a message
+    /// is dropped only if one of its kind waits. Default 1,024.
     pub control_messages_max: usize,
     /// Messages with entries that wait for one peer. No more appends are in flight to it. Default 1,024.
     pub bulk_messages_max: usize,
@@ -46,7 +49,7 @@ pub struct Limits {
     /// Connections that have not identified yet. Default 64.
     pub strangers_max: usize,
     /// Clients that are connected at the same time. Default 1,024. There are fewer if the process may not open enough
-    /// files: see [`Self::descriptors_kept`].
+    /// files: see [`Self::descriptors_kept`]. Members and operators have further places.
     pub sessions_max: usize,
     /// Requests of one client that wait for an answer. The next one is not read before one of them is answered. Default 256.
     pub session_requests_max: usize,
@@ -83,7 +86,7 @@ pub struct Limits {
     /// Failed dials in a row after which messages for the peer are dropped and not kept. Default 3.
     pub breaker_failures: NonZeroU32,
     /// Time limit for each step of a shutdown: answering the requests under way, sending the answers, and ending the
-    /// tasks. Default 2 s each.
+    /// tasks. Default 2 s each, or twice the longest election timeout if that is more.
     pub drain_ns: u64,
 }
 
@@ -127,7 +130,7 @@ impl Limits {
             redial_min_ns: 10 * MS,
             redial_max_ns: patience_ns.max(10 * MS),
             breaker_failures: NonZeroU32::MIN.saturating_add(2),
-            drain_ns: 2_000 * MS,
+            drain_ns: Scale::of(&config.timing).ns(2_000 * MS),
         }
     }
 
@@ -182,14 +185,15 @@ impl Limits {
     }
 
     /// The number of descriptors that are reserved, and so not available to clients. They are for the files of this
-    /// server's disk, two connections to each peer, and [`Self::strangers_max`]. A peer needs two, because a new
-    /// connection replaces the old one. A peer may also be among the unidentified connections.
+    /// server's disk, two connections to each peer, the requests of members and operators, and [`Self::strangers_max`]. A peer
+    /// needs two, because a new connection replaces the old one. A peer may also be among the unidentified connections.
     ///
     /// Clients may use the rest of the process's limit (`ulimit -n`), which all servers in the process share. At most
     /// half of that limit is reserved.
     #[must_use]
     pub const fn descriptors_kept(&self, peers: usize) -> usize {
-        OPEN_FILES_MAX.saturating_add(peers.saturating_mul(2)).saturating_add(self.strangers_max)
+        let connections = peers.saturating_mul(2).saturating_add(places::beyond_clients(peers));
+        OPEN_FILES_MAX.saturating_add(connections).saturating_add(self.strangers_max)
     }
 
     /// Lowers the appends in flight to one follower to what its queue holds. A longer pipeline would lose its end there each time,

@@ -64,6 +64,9 @@ pub mod stores;
 
 pub mod limits;
 
+#[doc(hidden)]
+pub mod pace;
+
 pub mod stats;
 
 pub mod tap;
@@ -82,6 +85,7 @@ use thiserror::Error;
 use tokio::sync::{Notify, Semaphore};
 
 use self::connecting::listener::{self, Acceptor};
+use self::connecting::places::Places;
 pub use self::connecting::{backoff, dialling, names};
 use self::env::tasks::Tasks;
 use self::env::{Env, Listener as _};
@@ -218,6 +222,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         let timing = node.raft.timing;
         let diagnosis = Diagnosis { cluster, timing };
         let boot = Boot { now: env.now(), entropy: env.entropy(), number };
+        let profile = Profile { scale: pace::Scale::of(&timing), ..profile };
         let parts = Parts { env, limits, peers, profile, config: node, boot, tap };
         let (shared, queues) = SharedNode::boot(parts);
 
@@ -240,7 +245,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
             entrance: Arc::clone(&entrance),
             answers: Arc::clone(&answers),
             unidentified: Arc::new(Semaphore::new(limits.strangers_max)),
-            sessions: Arc::new(Semaphore::new(limits.sessions_max)),
+            places: Places::new(limits.sessions_max),
+            limit_reached: Notify::new(),
             crowded: Notify::new(),
             failures: network::failures::Failures::default(),
         };

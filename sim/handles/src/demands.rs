@@ -12,7 +12,7 @@ use squall_raft::membership::Configuration;
 use squall_raft::types::NodeId;
 
 use super::Cx;
-use super::calls::Swarm;
+use super::calls::{Scale, Swarm};
 use super::hooks::HandleHooks;
 use crate::plan::Plan;
 use crate::scenario::Nanos;
@@ -45,7 +45,7 @@ type Unmet = (Option<Demand>, String);
 impl HandleHooks {
     pub(super) fn judge_demands(&mut self, cx: &mut Cx<'_>) -> Standing {
         let settle_ns = cx.plan.settle_election_timeouts.saturating_mul(cx.plan.engine.election_timeout.high.0);
-        let bound_ns = settle_ns.saturating_add(PATIENCE_NS).saturating_add(transfer_ns(cx.plan));
+        let bound_ns = settle_ns.saturating_add(Scale::of(cx.plan).ns(PATIENCE_NS)).saturating_add(transfer_ns(cx.plan));
         let is_overdue = cx.now_ns() - cx.healing().at_ns >= bound_ns;
         let (unmet, what) = self.unmet(cx).unzip();
         if is_overdue && what.is_some() && (cx.healing().core.len() as u64) < cx.plan.nodes {

@@ -167,6 +167,7 @@ impl Process for Program {
 
     fn boot(config: Config, boot: Boot, out: &mut Effects<Self>) -> Self {
         let mut runtime = Runtime::new(config.me, boot, config.directory.clone());
+        runtime.expect_round_trip(config.plan.network.latency.high.0.saturating_mul(2));
         let (calls, member, early) = Default::default();
         let local = Rc::new(Local { env: runtime.env(), config, boot, calls, member, early });
         if local.config.me != outside(&local.config.plan) {

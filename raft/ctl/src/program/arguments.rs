@@ -37,9 +37,9 @@ pub(super) struct Cluster {
     /// The address of any member, or several with commas between them.
     #[arg(long, global = true, value_name = "HOST:PORT")]
     pub at: Vec<String>,
-    /// The time limit, such as 500ms, 30s or 5m.
-    #[arg(long, global = true, value_name = "T", default_value = "30s", value_parser = time)]
-    pub timeout: Duration,
+    /// The time limit, such as 500ms, 30s or 5m [default: 30s, or 60 election timeouts if that is more].
+    #[arg(long, global = true, value_name = "T", value_parser = time)]
+    pub timeout: Option<Duration>,
     /// For TLS: the certificates of the cluster's CA, in PEM.
     #[arg(long, global = true, value_name = "FILE", requires_all = ["certificate", "key"])]
     pub authority: Option<PathBuf>,

@@ -3,12 +3,14 @@
 //! Read next: [`super::problems`] judges the answers.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use squall_raft::server::network::Standard;
+use squall_raft::server::pace::Pace;
 use squall_raft::{Failure, NodeId, Status};
 
-use super::Client;
+use super::{Client, TIMEOUT};
 
 /// The time limit for further questions to load balancers.
 const BALANCER_TIME: Duration = Duration::from_secs(3);
@@ -25,6 +27,7 @@ pub(super) struct Census {
     pub silent: Vec<(String, String)>,
     /// The addresses that were asked, and what has answered there.
     answered: Vec<(String, String)>,
+    pace: Arc<Pace>,
 }
 
 /// A member of the cluster that is shown.
@@ -53,8 +56,8 @@ fn is_one_process(one: &Status, other: &Status) -> bool {
 
 impl Census {
     /// Fails if no given address answers.
-    pub async fn take(env: &Standard, given: Vec<String>, limit: Duration) -> Result<Self, Failure> {
-        for _ in 0..RECONNECT_SECONDS.min(limit.as_secs()) {
+    pub async fn take(env: &Standard, given: Vec<String>, limit: Option<Duration>) -> Result<Self, Failure> {
+        for _ in 0..RECONNECT_SECONDS.min(limit.unwrap_or(TIMEOUT).as_secs()) {
             let census = Self::take_once(env, given.clone(), limit).await?;
             if super::problems::broken_links(&census).is_empty() {
                 return Ok(census);
@@ -64,14 +67,15 @@ impl Census {
         Self::take_once(env, given, limit).await
     }
 
-    async fn take_once(env: &Standard, given: Vec<String>, limit: Duration) -> Result<Self, Failure> {
+    async fn take_once(env: &Standard, given: Vec<String>, limit: Option<Duration>) -> Result<Self, Failure> {
         let mut census = Self::default();
         census.ask(env, given, limit).await;
         if census.heard.is_empty() {
             return Err(Failure::Address(Vec::from_iter(census.silent.into_iter().map(|(_, why)| why)).join("; ")));
         }
         // The answers that came in time count.
-        drop(tokio::time::timeout(BALANCER_TIME.min(limit), census.ask_balancers(env)).await);
+        let balancer_time = census.pace.limit(BALANCER_TIME).min(limit.unwrap_or(Duration::MAX));
+        drop(tokio::time::timeout(balancer_time, census.ask_balancers(env)).await);
         // The leader may know members that the first node does not.
         for _ in 0..2 {
             census.ask(env, census.unasked(), limit).await;
@@ -89,10 +93,11 @@ impl Census {
     }
 
     /// Asks all at once, so that silent addresses do not add up.
-    async fn ask(&mut self, env: &Standard, names: Vec<String>, limit: Duration) {
+    async fn ask(&mut self, env: &Standard, names: Vec<String>, limit: Option<Duration>) {
+        let limit = limit.unwrap_or_else(|| self.pace.limit(TIMEOUT));
         let begin = |name: &String| {
-            let (env, name) = (env.clone(), name.clone());
-            tokio::spawn(async move { tokio::time::timeout(limit, Client::statuses_at(env, name)).await })
+            let (env, names, pace) = (env.clone(), vec![name.clone()], Arc::clone(&self.pace));
+            tokio::spawn(async move { tokio::time::timeout(limit, Client::statuses_with_pace(env, names, &pace)).await })
         };
         for (name, task) in names.iter().zip(Vec::from_iter(names.iter().map(begin))) {
             match task.await {
@@ -108,7 +113,7 @@ impl Census {
         let indirect = BTreeSet::from_iter(indirect.map(|(at, _)| at.clone()));
         for _ in 0..self.rows().len() {
             for at in &indirect {
-                let answers = Client::statuses_at(env.clone(), at).await;
+                let answers = Client::statuses_with_pace(env.clone(), vec![at.clone()], &self.pace).await;
                 self.note(at, answers.into_iter().filter(|(_, status)| status.is_ok()).collect());
             }
         }

@@ -31,6 +31,12 @@ const USAGE: u8 = 2;
 /// Exit code for a call that may have taken effect.
 const UNKNOWN: u8 = 3;
 
+/// The least time to connect. One silent address among several must not use up a short `--timeout`.
+const CONNECT_MIN: Duration = Duration::from_secs(4);
+
+/// The time limit without `--timeout`, in a quick cluster.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
 /// The time between two lines of progress.
 const PROGRESS: Duration = Duration::from_secs(2);
 
@@ -130,7 +136,14 @@ async fn look(env: Standard, cluster: &Cluster) -> Result<Report, Stop> {
 }
 
 async fn carry_out(env: Standard, cluster: &Cluster, command: &Online) -> Result<Report, Stop> {
-    let client = &ClusterClient::connect(env, &cluster.at).await?.within(cluster.timeout);
+    let connecting = ClusterClient::connect_as_operator(env, &cluster.at);
+    let client = match cluster.timeout {
+        Some(limit) => tokio::time::timeout(limit.max(CONNECT_MIN), connecting)
+            .await
+            .map_err(|_| Failure::Address(format!("{}: found no status within the time limit", cluster.at.join(","))))?,
+        None => connecting.await,
+    }?;
+    let client = &client.within(cluster.timeout.unwrap_or_else(|| client.pace().limit(TIMEOUT)));
     let (member, text) = match command {
         Online::Members => return Ok(status::members(&watched(client, client.members()).await?)),
         Online::Snapshot { member } => return snapshots(client, member.as_deref()).await,

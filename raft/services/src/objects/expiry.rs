@@ -87,7 +87,7 @@ impl Timers {
     /// Begins timers for new stamps, and acts on those that have ended. Returns whether more stamps wait.
     async fn step<E: Env>(&mut self, raft: &Raft<Objects, E>) -> Result<bool, Failure> {
         let look = raft.read_with(Consistency::Local, self.look(raft.env().now())).await?;
-        let (now, status, raft) = (raft.env().now(), raft.status(), raft.within(PATIENCE));
+        let (now, status, raft) = (raft.env().now(), raft.status(), raft.within(raft.client()?.pace().limit(PATIENCE)));
         let tick = self.note(&look, now);
         self.leads_since = status.is_leader().then(|| self.leads_since.unwrap_or((now, look.clock_ns)));
         let may_tick = status.is_leader() && status.cluster_version > Some(1) && !mutants::is_on("objects/restart-counts-anew");

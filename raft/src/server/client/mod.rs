@@ -26,6 +26,7 @@ use super::connecting::dialling::{self, Handshake, Trouble};
 use super::env::tasks::lock;
 use super::env::{Env, Task as _};
 use super::network::Denial;
+use super::pace::Scale;
 use super::wire::Hello;
 use super::wire::codec::{self, Incoming, Receiver};
 use crate::node::request::{Refused, Reply, Request};
@@ -36,6 +37,9 @@ const WRITE_NS_PER_KIB: u64 = 1_000_000;
 
 /// The connections that are made through a load balancer to reach one member: at first, and while that member is missing.
 const BALANCER_TRIES: (usize, usize) = (48, 6);
+
+/// The pauses between dials grow so many times longer if the server is full, because each dial costs it a handshake.
+const FULL_REDIAL_FACTOR: u64 = 8;
 
 /// The connection broke, or there was none. It is unknown whether the request had an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
@@ -54,7 +58,7 @@ pub enum Unanswered {
     Unknown,
 }
 
-/// The target of a client's connection, and its limits.
+/// The target of a client's connection, and its limits. The times that a caller passes here do not grow with the election timeout.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// The cluster that must answer.
@@ -104,6 +108,8 @@ pub struct Client<E: Env> {
     /// Places for the requests that wait for an answer.
     places: Semaphore,
     trouble: Arc<Mutex<Option<Trouble>>>,
+    /// True if a request was not sent since [`Self::was_missed`].
+    missed: AtomicBool,
     /// The lock only makes the client `Sync`.
     task: Mutex<E::Task>,
 }
@@ -133,7 +139,7 @@ impl<E: Env> Client<E> {
     /// Begins to connect. Requests that are made meanwhile wait for the connection.
     #[must_use]
     pub fn new(env: E, options: Options) -> Self {
-        Self::bound(env, options, Arc::default())
+        Self::bound(env, options, Bond::with_fixed_options().into())
     }
 
     /// Like [`Self::new`], for one of several connections to a cluster.
@@ -143,9 +149,10 @@ impl<E: Env> Client<E> {
         let (requests, questions) = mpsc::channel(options.requests_max);
         let places = Semaphore::new(options.requests_max);
         let trouble = Arc::default();
-        let connector = Connector { env: env.clone(), options, bond, questions, trouble: Arc::clone(&trouble) };
+        let connector =
+            Connector { env: env.clone(), options, bond, questions, trouble: Arc::clone(&trouble), scale: Scale::default() };
         let task = Mutex::new(env.spawn(connector.stay_connected()));
-        Self { env, requests, places, trouble, task }
+        Self { env, requests, places, trouble, missed: false.into(), task }
     }
 
     /// Sends a request, and waits for the answer as long as the server is there.
@@ -188,6 +195,7 @@ impl<E: Env> Client<E> {
         };
         if answer.is_none() && lock(&offer).take().is_some() {
             *pending = None;
+            self.missed.store(true, Relaxed);
             return Err(Unanswered::NeverSent);
         }
         answer.ok_or(Unanswered::Unknown)
@@ -197,6 +205,11 @@ impl<E: Env> Client<E> {
     #[must_use]
     pub fn trouble(&self) -> Option<Trouble> {
         lock(&self.trouble).clone()
+    }
+
+    /// Returns whether a request could not be sent since the last call.
+    pub(super) fn was_missed(&self) -> bool {
+        self.missed.swap(false, Relaxed)
     }
 
     async fn offer(&self, offer: &Offer, pending: &mut Pending) -> Option<Reply> {
@@ -218,6 +231,8 @@ struct Connector<E: Env> {
     bond: Arc<Bond>,
     questions: mpsc::Receiver<Question>,
     trouble: Arc<Mutex<Option<Trouble>>>,
+    /// The scale of the times in `options`, for the present dial or connection.
+    scale: Scale,
 }
 
 /// Aborts the reader when the connection ends.
@@ -232,22 +247,44 @@ impl<T: super::env::Task> Drop for Reading<T> {
 impl<E: Env> Connector<E> {
     async fn stay_connected(mut self) {
         let (min_ns, max_ns) = self.options.redial_ns;
-        let mut backoff = Backoff::new(min_ns, max_ns, self.env.entropy());
+        let full_max_ns = if self.bond.has_fixed_options { max_ns } else { max_ns.saturating_mul(FULL_REDIAL_FACTOR) };
+        let seed = self.env.entropy();
+        let [mut backoff, mut full_backoff] = [max_ns, full_max_ns].map(|max_ns| Backoff::new(min_ns, max_ns, seed));
+        let mut has_timed_out = false;
         loop {
-            match self.connect().await {
+            self.rescale(if has_timed_out { self.bond.pace.after_timeout() } else { self.bond.pace.of_attempts() });
+            let timeout_at = self.env.now().plus_ns(self.patience_ns());
+            let connected = self.connect().await;
+            has_timed_out = self.env.now() >= timeout_at;
+            let is_full = matches!(connected, Err(Trouble::Full { .. }));
+
+            match connected {
                 Ok((stream, receiver)) => {
                     *lock(&self.trouble) = None;
                     let since = self.env.now();
+                    self.rescale(self.bond.pace.of_attempts());
                     self.serve(stream, receiver).await;
                     if self.env.now() >= since.plus_ns(max_ns) {
                         backoff.reset();
+                        full_backoff.reset();
                     }
                 }
                 Err(trouble) => self.note(trouble),
             }
-            let pause = self.env.sleep_until(self.env.now().plus_ns(backoff.next_delay_ns()));
-            self.refuse_while(pause).await;
+
+            let pause_ns = if is_full { full_backoff.next_delay_ns() } else { backoff.next_delay_ns() };
+            self.refuse_while(self.env.sleep_until(self.env.now().plus_ns(pause_ns))).await;
         }
+    }
+
+    fn rescale(&mut self, scale: Scale) {
+        if !self.bond.has_fixed_options {
+            self.scale = scale;
+        }
+    }
+
+    fn patience_ns(&self) -> u64 {
+        self.scale.ns(self.options.patience_ns)
     }
 
     /// Notes why there is no connection, and logs it if the kind of reason has changed.
@@ -287,24 +324,27 @@ impl<E: Env> Connector<E> {
         let first = tokio::select! {
             biased;
             direct = &mut direct => direct.map_err(Some),
-            entered = later => entered.ok_or(None),
+            entered = later => match entered {
+                Some(result) => return result,
+                None => Err(None),
+            },
         };
         match first {
             Ok(connection) => Ok(connection),
-            Err(Some(trouble)) => entered.await.ok_or(trouble),
+            Err(Some(trouble)) => entered.await.unwrap_or(Err(trouble)),
             Err(None) => direct.await,
         }
     }
 
-    /// Dials each entrance again and again, as long as other members answer there.
-    async fn enter(&self, entrances: &tokio::sync::Mutex<Vec<String>>) -> Option<(E::Stream, Receiver)> {
+    /// Dials each entrance again and again, as long as other members answer there. `None` if this one never does.
+    async fn enter(&self, entrances: &tokio::sync::Mutex<Vec<String>>) -> Option<Result<(E::Stream, Receiver), Trouble>> {
         let tries = if lock(&self.trouble).is_none() { BALANCER_TRIES.0 } else { BALANCER_TRIES.1 };
         let entrances = entrances.lock().await;
-        let until = self.env.now().plus_ns(self.options.patience_ns);
+        let until = self.env.now().plus_ns(self.patience_ns());
         for entrance in entrances.iter() {
             for _ in 0..tries {
                 match self.reach(entrance).await {
-                    Ok(connection) => return Some(connection),
+                    reached @ (Ok(_) | Err(Trouble::Full { .. })) => return Some(reached),
                     Err(Trouble::Stranger { .. } | Trouble::HungUp { .. }) if self.env.now() < until => {}
                     Err(_) => break,
                 }
@@ -315,8 +355,16 @@ impl<E: Env> Connector<E> {
 
     async fn reach(&self, name: &str) -> Result<(E::Stream, Receiver), Trouble> {
         let (Options { cluster, node, codec, .. }, bond) = (&self.options, &*self.bond);
-        let greet = move |stream| shake_hands_within(bond, stream, *cluster, *node, *codec);
-        dialling::reach(&self.env, name, self.options.patience_ns, greet).await
+        let greet = move |stream| async move {
+            let began = self.env.now();
+            let handshake = shake_hands_within(bond, stream, *cluster, *node, *codec).await;
+            if let Handshake::Right((_, receiver)) = &handshake {
+                let took_ns = self.env.now().0.saturating_sub(began.0);
+                bond.pace.note_handshake(receiver.abilities().told.election_timeout_ns, took_ns);
+            }
+            handshake
+        };
+        dialling::reach(&self.env, name, self.patience_ns(), greet).await
     }
 
     /// Sends requests until the connection is over.
@@ -332,7 +380,7 @@ impl<E: Env> Connector<E> {
         }));
         let mut next_id = 0;
         let mut bytes = BytesMut::new();
-        let mut pulse = Pulse::new(self.options.keepalive_ns, self.options.silence_ns);
+        let mut pulse = Pulse::new(self.options.keepalive_ns, self.scale.ns(self.options.silence_ns));
         let next_beat = |pulse: &Pulse| self.env.sleep_until(self.env.now().plus_ns(pulse.pause_ns(heard.answers_pings())));
         let mut beat = std::pin::pin!(next_beat(&pulse));
         loop {
@@ -362,7 +410,7 @@ impl<E: Env> Connector<E> {
                 Err(ErrorKind::TimedOut) => break,
                 // A server that hung up may have sent answers before.
                 Err(_) => {
-                    let too_long = self.env.sleep_until(self.env.now().plus_ns(self.options.patience_ns));
+                    let too_long = self.env.sleep_until(self.env.now().plus_ns(self.patience_ns()));
                     let rest = async {
                         tokio::select! { biased; _ = reader_ended => {}, () = too_long => {} }
                     };
@@ -377,7 +425,7 @@ impl<E: Env> Connector<E> {
 
     async fn send(&self, stream: &mut (impl AsyncWrite + Unpin), bytes: &mut BytesMut) -> Result<(), ErrorKind> {
         let kib = bytes.len() as u64 / 1024;
-        let patience_ns = self.options.patience_ns.saturating_add(kib.saturating_mul(WRITE_NS_PER_KIB));
+        let patience_ns = self.patience_ns().saturating_add(kib.saturating_mul(WRITE_NS_PER_KIB));
         let deadline = self.env.now().plus_ns(patience_ns);
         let sent = async {
             stream.write_all_buf(bytes).await?;
@@ -424,12 +472,12 @@ impl ServerSigns {
     }
 }
 
-/// Sends a client's handshake, and checks which member answers.
+/// Sends a client's handshake for a member, and checks which member answers.
 pub(super) async fn shake_hands<T>(stream: T, cluster: ClusterId, node: NodeId, limits: codec::Limits) -> Handshake<(T, Receiver)>
 where
     T: AsyncRead + AsyncWrite + Unpin,
 {
-    shake_hands_within(&Bond::default(), stream, cluster, node, limits).await
+    shake_hands_within(&Bond::of_member(Scale::default()), stream, cluster, node, limits).await
 }
 
 async fn shake_hands_within<T>(
@@ -443,7 +491,7 @@ where
     T: AsyncRead + AsyncWrite + Unpin,
 {
     let mut bytes = BytesMut::new();
-    codec::encode_client_hello(&Hello { cluster, from: None, to: node, boot: BootNumber(0) }, &mut bytes);
+    codec::encode_client_hello(&Hello { cluster, from: None, to: node, boot: BootNumber(0) }, bond.is_privileged, &mut bytes);
     let said = async {
         stream.write_all(&bytes).await?;
         stream.flush().await
@@ -461,7 +509,7 @@ where
                 } else if told.is_starting {
                     return Handshake::End;
                 } else if bond.admits(node, boot, told) {
-                    return Handshake::Right((stream, receiver));
+                    return if told.is_full { Handshake::Full } else { Handshake::Right((stream, receiver)) };
                 }
                 break "a node that runs on a copy of the folder".to_owned();
             }

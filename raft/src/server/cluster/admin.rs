@@ -215,7 +215,7 @@ impl<E: Env> ClusterClient<E> {
                 // A repetition would begin one more incarnation.
                 change.only_if.get_or_insert(before);
             }
-            let (mut errand, mut pauses) = (Errand::default(), self.pauses());
+            let (mut errand, mut pauses) = (Errand::for_change(), self.pauses());
             loop {
                 let request = || Request::Change(change.clone());
                 let why = match self.shared.ask_on(&mut errand, until, &request, &mut Attempts::new()).await? {
@@ -343,16 +343,10 @@ impl<E: Env> ClusterClient<E> {
     #[inline(never)]
     fn pass_barrier(&self, until: LocalTime) -> Boxed<'_, Result<Arc<Member<E>>, Failure>> {
         Box::pin(async move {
-            loop {
-                let mut errand = Errand::default();
-                match self.shared.ask_on(&mut errand, until, &|| self.new_barrier(), &mut Attempts::new()).await {
-                    Ok(Verdict::Reopen) => return Ok(Arc::clone(&lock(&self.shared.members)[errand.asked])),
-                    Ok(_) => {}
-                    Err(Failure::Unknown(_)) if self.shared.env.now() < until => {}
-                    Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
-                    Err(failure) => return Err(failure),
-                }
-            }
+            let (mut errand, barrier) = (Errand::for_barrier(), || self.new_barrier());
+            // A barrier has no session, so its success is the answer that its session has expired.
+            while self.shared.ask_on(&mut errand, until, &barrier, &mut Attempts::new()).await? != Verdict::Reopen {}
+            Ok(Arc::clone(&lock(&self.shared.members)[errand.asked]))
         })
     }
 
@@ -425,7 +419,7 @@ impl<E: Env> ClusterClient<E> {
 
     /// The deadline of a question that a member answers at once.
     fn soon(&self, until: LocalTime) -> LocalTime {
-        self.shared.env.now().plus_ns(STATUS_NS).min(until)
+        self.shared.env.now().plus_ns(self.pace().of_attempts().ns(STATUS_NS)).min(until)
     }
 
     #[inline(never)]
@@ -488,7 +482,8 @@ impl<E: Env> ClusterClient<E> {
             let invitation = Invitation { cluster: status.cluster, address: status.leader_address().map(str::to_owned) };
             let mut is_invited = false;
             loop {
-                let answer = self.shared.in_time(until, probe(&self.shared.env, address, Some(&invitation))).await;
+                let question = probe(&self.shared.env, address, Some(&invitation), self.pace().of_attempts());
+                let answer = self.shared.in_time(until, question).await;
                 let found = match answer.map_err(|_| Failure::Address(format!("{address}: found no answer in time")))? {
                     Ok(Found { cluster: Some(cluster), node }) if cluster == status.cluster => return Ok(node),
                     Ok(Found { cluster: Some(cluster), .. }) => {

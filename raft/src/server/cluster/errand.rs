@@ -7,10 +7,15 @@
 
 use crate::node::request::{Refused, Reply};
 use crate::server::client::Unanswered;
+use crate::server::pace::Pace;
+use crate::types::LocalTime;
 
 /// The time that the first attempt waits for its answer before another member is asked. Each attempt without an answer
 /// doubles it. Otherwise repeated requests would overload a slow cluster.
 const PATIENCE_NS: u64 = 500_000_000;
+
+/// An attempt at a membership change waits for at least so many latencies. A change has up to three commits, and a wait for its members.
+const CHANGE_LATENCIES: u64 = 8;
 
 const DOUBLINGS_MAX: u32 = 5;
 
@@ -26,7 +31,12 @@ const PAUSE_NS: u64 = 100_000_000;
 pub(super) struct Errand {
     /// True if an attempt had no answer and may have taken effect.
     uncertain: bool,
+    /// True if the request has no effect, so that each answer is definite.
+    is_harmless: bool,
+    is_change: bool,
     unanswered: u32,
+    /// The member and the beginning of the first attempt without an answer.
+    first_unanswered: Option<(usize, LocalTime)>,
     /// The answers [`Reply::Unknown`].
     unknown: u32,
     /// The position of the member that was asked last.
@@ -51,9 +61,30 @@ pub(super) enum Verdict {
 }
 
 impl Errand {
+    pub(super) fn for_barrier() -> Self {
+        Self { is_harmless: true, ..Self::default() }
+    }
+
+    pub(super) fn for_change() -> Self {
+        Self { is_change: true, ..Self::default() }
+    }
+
     /// The time to wait for the next answer.
-    pub(super) fn patience_ns(&self) -> u64 {
-        PATIENCE_NS << self.unanswered.min(DOUBLINGS_MAX)
+    pub(super) fn patience_ns(&self, pace: &Pace) -> u64 {
+        let least_ns = if self.is_change { CHANGE_LATENCIES * pace.latency_ns() } else { 0 };
+        pace.of_attempts().ns(PATIENCE_NS << self.unanswered.min(DOUBLINGS_MAX)).max(least_ns)
+    }
+
+    /// Measures the latency of a commit. A repetition may share the commit of the first attempt, so it counts from there.
+    pub(super) fn measure(&mut self, pace: &Pace, asked_at: LocalTime, now: LocalTime, answer: &Result<Reply, Unanswered>) {
+        match answer {
+            Err(Unanswered::Unknown) => _ = self.first_unanswered.get_or_insert((self.asked, asked_at)),
+            Ok(Reply::Applied { .. } | Reply::Registered { .. } | Reply::SessionExpired) => {
+                let began = self.first_unanswered.filter(|(at, _)| *at == self.asked).map_or(asked_at, |(_, began)| began);
+                pace.note_latency(now.0.saturating_sub(began.0));
+            }
+            _ => {}
+        }
     }
 
     /// The pause before the next attempt, after the answer [`Reply::Unknown`].
@@ -63,7 +94,7 @@ impl Errand {
 
     /// Returns whether the request may have taken effect.
     pub(super) const fn is_uncertain(&self) -> bool {
-        self.uncertain
+        self.uncertain && !self.is_harmless
     }
 
     /// Notes that an attempt may have taken effect in part.
@@ -73,7 +104,7 @@ impl Errand {
 
     /// Evaluates the answer to an attempt.
     pub(super) fn hear(&mut self, answer: Result<Reply, Unanswered>) -> Verdict {
-        let definite = |verdict| if self.uncertain { Verdict::Unknown } else { verdict };
+        let definite = |verdict| if self.is_uncertain() { Verdict::Unknown } else { verdict };
         match answer {
             Ok(Reply::SessionExpired) => definite(Verdict::Reopen),
             Ok(Reply::Forgotten) => definite(Verdict::Renumber),
@@ -145,6 +176,18 @@ mod tests {
     }
 
     #[test]
+    fn a_late_barrier_succeeds_and_gives_the_next_request_more_time() {
+        let (mut errand, pace) = (Errand::for_barrier(), Pace::default());
+        let attempts = [(0, 1, Err(Unanswered::Unknown)), (1, 3, Ok(Reply::SessionExpired))];
+        let verdicts = attempts.map(|(began, ended, answer)| {
+            errand.measure(&pace, LocalTime(began * PATIENCE_NS), LocalTime(ended * PATIENCE_NS), &answer);
+            errand.hear(answer)
+        });
+        assert_eq!(verdicts, [Verdict::Again, Verdict::Reopen]);
+        assert_eq!(Errand::default().patience_ns(&pace), 3 * PATIENCE_NS);
+    }
+
+    #[test]
     fn a_request_whose_outcome_stays_unknown_is_repeated_ever_more_rarely() {
         let mut errand = Errand::default();
         let pauses = [(); 6].map(|()| {
@@ -159,7 +202,7 @@ mod tests {
         let mut errand = Errand::default();
         let patience: Vec<u64> = (0..8)
             .map(|_| {
-                let patience_ns = errand.patience_ns();
+                let patience_ns = errand.patience_ns(&Pace::default());
                 errand.hear(Err(Unanswered::Unknown));
                 patience_ns / PATIENCE_NS
             })

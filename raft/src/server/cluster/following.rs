@@ -11,16 +11,17 @@ use super::{ClientState, ClusterClient, Failure, SESSIONS_MAX};
 use crate::server::client::Options;
 use crate::server::compiled::Boxed;
 use crate::server::connecting::bond::{self, Bond};
-use crate::server::connecting::probe::{self, Question, Sighting};
+use crate::server::connecting::probe::{self, Needed, Question, Sighting};
 use crate::server::env::Env;
 use crate::server::env::tasks::lock;
+use crate::server::pace::{Pace, Scale};
 use crate::status::Status;
 use crate::types::NodeId;
 
-/// The time between two looks at the members, while one of them cannot be reached.
+/// The time between two looks at the members, while calls miss one that cannot be reached.
 const LOOK_NS: u64 = 1_000_000_000;
 
-/// Otherwise, one of so many looks is taken.
+/// At least one of so many looks is taken.
 const LOOKS_WHILE_WELL: u64 = 30;
 
 impl<E: Env> ClusterClient<E> {
@@ -31,14 +32,23 @@ impl<E: Env> ClusterClient<E> {
     /// [`Failure::Address`] if members of two clusters answer, or with the trouble at each address if no member does. [`Self::new`]
     /// connects to members of older releases.
     pub async fn connect(env: E, addresses: impl Addresses) -> Result<Self, Failure> {
-        Self::connect_to(env, addresses.into_list()).await
+        Self::connect_to(env, addresses.into_list(), Bond::default()).await
+    }
+
+    /// Like [`Self::connect`], for an operator's tool. It gets one of the few connections that members reserve, so it works while
+    /// clients have taken all others. With TLS, that needs the certificate of an operator or a member.
+    ///
+    /// # Errors
+    /// As [`Self::connect`].
+    pub async fn connect_as_operator(env: E, addresses: impl Addresses) -> Result<Self, Failure> {
+        Self::connect_to(env, addresses.into_list(), Bond::new(Pace::default(), true)).await
     }
 
     #[inline(never)]
-    fn connect_to(env: E, addresses: Vec<String>) -> Boxed<'static, Result<Self, Failure>> {
+    fn connect_to(env: E, addresses: Vec<String>, bond: Bond) -> Boxed<'static, Result<Self, Failure>> {
         Box::pin(async move {
-            let seen = probe::survey(&env, &addresses, &Question::for_status()).await;
-            let client = Self::of_sightings(&env, &seen).map_err(Failure::Address)?;
+            let seen = probe::discover(&env, &addresses, &bond.pace, bond.is_privileged, Needed::One).await;
+            let client = Self::of_sightings(&env, &seen, bond).map_err(Failure::Address)?;
             env.spawn(keep_following(Arc::downgrade(&client.shared), env.clone(), addresses));
             Ok(client)
         })
@@ -47,12 +57,18 @@ impl<E: Env> ClusterClient<E> {
     /// Asks every address of every name for its status, all at the same time and whichever cluster answers. A load balancer is asked
     /// several times, and has one result for each member that has answered.
     pub async fn statuses_at(env: E, addresses: impl Addresses) -> Vec<(String, Result<Status, Failure>)> {
-        let all = probe::statuses(&env, &addresses.into_list()).await;
+        Self::statuses_with_pace(env, addresses.into_list(), &Pace::default()).await
+    }
+
+    /// Like [`Self::statuses_at`]. Calls that share a pace wait no longer for a silent address than their cluster needs.
+    #[doc(hidden)]
+    pub async fn statuses_with_pace(env: E, names: Vec<String>, pace: &Pace) -> Vec<(String, Result<Status, Failure>)> {
+        let all = probe::statuses(&env, &names, pace).await;
         all.into_iter().map(|(address, status)| (address, status.map_err(Failure::Address))).collect()
     }
 
     /// A client of the one cluster that has answered.
-    pub(in crate::server) fn of_sightings(env: &E, seen: &[Sighting]) -> Result<Self, String> {
+    pub(in crate::server) fn of_sightings(env: &E, seen: &[Sighting], bond: Bond) -> Result<Self, String> {
         let answers = probe::answers(seen);
         if let Some(split) = bond::split(&answers) {
             return Err(format!("{split}; give the addresses of one cluster only"));
@@ -68,7 +84,7 @@ impl<E: Env> ClusterClient<E> {
         let mut entrances =
             Vec::from_iter(seen.iter().filter(|seen| seen.is_detour() && !mutant!(C08)).map(|seen| seen.name.clone()));
         entrances.dedup();
-        let bond = Arc::new(Bond::through(entrances));
+        let bond = Arc::new(bond.through(entrances));
         status.origin.into_iter().for_each(|origin| _ = bond.origin.set(origin));
         let first =
             Member::connect(env, Options::new(status.cluster, status.id, bond::address_of(status).unwrap_or(reached)), &bond);
@@ -78,9 +94,9 @@ impl<E: Env> ClusterClient<E> {
     }
 
     /// A client within a member's process. That member's [status](Self::follow) tells it the others.
-    pub(in crate::server) fn within_member(env: E, options: Options, call: Local) -> Self {
+    pub(in crate::server) fn within_member(env: E, options: Options, scale: Scale, call: Local) -> Self {
         let own = Arc::new(Member { options, link: Link::Local(env.clone(), call) });
-        Self::of_members(env, Arc::default(), vec![own], SESSIONS_MAX)
+        Self::of_members(env, Bond::of_member(scale).into(), vec![own], SESSIONS_MAX)
     }
 
     /// Takes the members from a status.
@@ -160,18 +176,26 @@ impl<T: AsRef<str>> Addresses for Option<T> {
     }
 }
 
-/// Looks at the members now and then, until the client is dropped.
+/// Looks at the members now and then, until the client is dropped. The pauses double while a member stays away and no call needs it.
 async fn keep_following<E: Env>(client: Weak<ClientState<E>>, env: E, first: Vec<String>) {
+    let (mut lost_before, mut looks_alike) = (Vec::new(), 0_u64);
     for look in 1_u64.. {
         env.sleep_until(env.now().plus_ns(LOOK_NS)).await;
-        let Some(members) = client.upgrade().map(|client| client.present()) else { return };
-        if members.iter().all(|member| member.trouble().is_none()) && !look.is_multiple_of(LOOKS_WHILE_WELL) {
+        let Some((members, bond)) = client.upgrade().map(|client| (client.present(), Arc::clone(&client.bond))) else { return };
+        let lost = Vec::from_iter(members.iter().filter(|member| member.is_lost()).map(|member| member.options.node));
+        let missed = members.iter().filter(|member| member.was_missed() && member.is_lost()).count();
+        looks_alike = if lost == lost_before { looks_alike + 1 } else { 1 };
+        let is_due = missed > 0 || !lost.is_empty() && looks_alike.is_power_of_two() || look.is_multiple_of(LOOKS_WHILE_WELL);
+        lost_before = lost;
+        if !is_due {
             continue;
         }
+
+        let question = Question::for_status(bond.pace.of_attempts(), bond.is_privileged);
         // A node that has replaced a member often has its address.
         let addresses = Vec::from_iter(members.into_iter().map(|member| member.options.address.clone()));
         let names = Vec::from_iter(BTreeSet::from_iter(addresses.into_iter().chain(first.iter().cloned())));
-        let seen = probe::survey(&env, &names, &Question { samples: 0, ..Question::for_status() }).await;
+        let seen = probe::survey(&env, &names, &Question { samples: 0, ..question }).await;
         let Some(client) = client.upgrade() else { return };
         let ours = Vec::from_iter(seen.iter().filter(|seen| client.is_own(seen)).cloned());
         let has_leader = |seen: &Sighting| seen.status().is_ok_and(|status| status.leader.is_some());

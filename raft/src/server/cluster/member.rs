@@ -48,6 +48,16 @@ impl<E: Env> Member<E> {
         }
     }
 
+    /// Returns whether the member may be elsewhere. One that is full has responded.
+    pub fn is_lost(&self) -> bool {
+        self.trouble().is_some_and(|trouble| !matches!(trouble, Trouble::Full { .. }))
+    }
+
+    /// Returns whether a request could not be sent since the last call.
+    pub fn was_missed(&self) -> bool {
+        matches!(&self.link, Link::Remote(client) if client.was_missed())
+    }
+
     /// Makes one attempt. A query is sent only once over a connection: a member answers each one, and copies would only queue behind
     /// it. Other requests are sent again, because their way through the log may lose them.
     pub async fn ask(&self, request: Request, patience_ns: u64, earlier: &mut Attempts) -> Result<Reply, Unanswered> {

@@ -92,6 +92,7 @@ use super::connecting::bond::Bond;
 use super::connecting::dialling::Trouble;
 use super::env::Env;
 use super::env::tasks::lock;
+use super::pace::Pace;
 use super::requests::fence::Fence;
 use crate::core::handover::HandoverError;
 use crate::membership::ChangeError;
@@ -106,7 +107,7 @@ const COMMANDS_MAX: usize = 64;
 const SESSIONS_MAX: usize = 8;
 
 /// Time limit for a request, unless [`ClusterClient::within`] sets another one.
-const PATIENCE: Duration = Duration::from_secs(10);
+const PATIENCE_NS: u64 = 10_000_000_000;
 
 /// The [`Standing`] of a leader without room for a request.
 const BUSY: &str = "refuses (Busy)";
@@ -193,7 +194,8 @@ impl fmt::Display for Standing {
 /// A client of a cluster. Clones are cheap, and share the connections, the session and the knowledge about the leader.
 pub struct ClusterClient<E: Env> {
     shared: Arc<ClientState<E>>,
-    patience: Duration,
+    /// `None` for the default.
+    patience: Option<Duration>,
     reading: Reading,
     fence: Option<Fence>,
 }
@@ -235,13 +237,33 @@ impl<E: Env> ClusterClient<E> {
     /// runtime.
     #[must_use]
     pub fn new(env: E, cluster: ClusterId, addresses: &BTreeMap<NodeId, String>) -> Self {
-        Self::with_connections(env, addresses.iter().map(|(node, address)| Options::new(cluster, *node, address.as_str())))
+        let connections = addresses.iter().map(|(node, address)| Options::new(cluster, *node, address.as_str()));
+        Self::bound(env, Bond::default(), connections.collect())
     }
 
     /// Like [`Self::new`], with options for each connection.
     #[must_use]
     pub fn with_connections(env: E, connections: impl IntoIterator<Item = Options>) -> Self {
-        let bond = Arc::default();
+        Self::bound(env, Bond::with_fixed_options(), connections.into_iter().collect())
+    }
+
+    /// A client of one member, with a connection of its own. It has this client's pace, and its right to a reserved place.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_one(&self, node: NodeId, address: &str) -> Self {
+        let bond = Bond::new(Pace::known(self.pace().of_limits()), self.shared.bond.is_privileged);
+        Self::bound(self.env().clone(), bond, vec![Options::new(self.cluster(), node, address)])
+    }
+
+    /// Lets the default times of code on top of this client grow as its own do.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn pace(&self) -> &Pace {
+        &self.shared.bond.pace
+    }
+
+    fn bound(env: E, bond: Bond, connections: Vec<Options>) -> Self {
+        let bond = Arc::new(bond);
         let members = connections.into_iter().map(|options| Member::connect(&env, options, &bond)).collect();
         Self::of_members(env, bond, members, 1)
     }
@@ -266,13 +288,14 @@ impl<E: Env> ClusterClient<E> {
             turn: AtomicUsize::new(0),
             tip: Tip::default(),
         };
-        Self { shared: Arc::new(shared), patience: PATIENCE, reading: Reading::default(), fence: None }
+        Self { shared: Arc::new(shared), patience: None, reading: Reading::default(), fence: None }
     }
 
-    /// The same client with another time limit. Each request has an answer or fails within this time. Default 10 s.
+    /// The same client with another time limit. Each request has an answer or fails within this time. Default 10 s, or ten
+    /// longest election timeouts if that is more.
     #[must_use]
     pub fn within(&self, patience: Duration) -> Self {
-        Self { patience, ..self.clone() }
+        Self { patience: Some(patience), ..self.clone() }
     }
 
     /// Has a command carried out once, and returns the state machine's answer.
@@ -289,24 +312,28 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// See [`Failure`].
     pub async fn command_at(&self, command: impl Into<Bytes>) -> Result<(LogIndex, Bytes), Failure> {
-        self.command_until(command.into(), self.deadline()).await
+        self.command_since(command.into(), self.env().now()).await
     }
 
     #[inline(never)]
-    fn command_until(&self, command: Bytes, until: LocalTime) -> Boxed<'_, Result<(LogIndex, Bytes), Failure>> {
+    fn command_since(&self, command: Bytes, began: LocalTime) -> Boxed<'_, Result<(LogIndex, Bytes), Failure>> {
         Box::pin(async move {
             let (shared, at) = (&self.shared, self.shared.free_session());
             let own = &shared.sessions[at];
             // The semaphore is never closed.
-            let _place = shared.in_time(until, own.places.acquire()).await?;
+            let _place = shared.in_time(self.deadline_since(began), own.places.acquire()).await?;
             loop {
-                let held = shared.number(at, self.fence, until).await?;
+                let until = self.deadline_since(began);
+                let held = match shared.number(at, self.fence, until).await {
+                    Err(Failure::OutOfTime(_)) if self.deadline_since(began) > until => continue,
+                    held => held?,
+                };
                 let Number { session, sequence } = held.number;
                 let request = || {
                     let first_outstanding = lock(&own.window).first_awaited(held.number);
                     Request::Command { session, sequence, first_outstanding, command: command.clone() }
                 };
-                match shared.propose(self.fence, until, &request).await? {
+                match shared.propose(self.fence, self.deadline_since(began), &request).await? {
                     Verdict::Reopen => lock(&own.window).close(session),
                     Verdict::Done(Reply::Applied { index, output }) => return Ok((index, output)),
                     // No member gives such an answer to a command. The command may have taken effect, so it is not repeated.
@@ -330,26 +357,28 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// See [`Failure`].
     pub async fn query_at(&self, query: impl Into<Bytes>) -> Result<(LogIndex, Bytes), Failure> {
-        self.query_until(query.into(), self.deadline()).await
+        self.query_since(query.into(), self.env().now()).await
     }
 
     #[inline(never)]
-    fn query_until(&self, query: Bytes, until: LocalTime) -> Boxed<'_, Result<(LogIndex, Bytes), Failure>> {
+    fn query_since(&self, query: Bytes, began: LocalTime) -> Boxed<'_, Result<(LogIndex, Bytes), Failure>> {
         Box::pin(async move {
             let request = || self.reading.request(query.clone());
             let earlier = &mut Attempts::new();
             if self.reading == Reading::AnyMember
                 && let Ok(Reply::Answered { applied, output }) = self
                     .shared
-                    .ask_member(self.shared.next_turn(), Errand::default().patience_ns(), until, request(), earlier)
+                    .ask_member(self.shared.next_turn(), self.shared.attempt_ns(), self.deadline_since(began), request(), earlier)
                     .await
             {
                 return Ok((applied, output));
             }
             loop {
+                let until = self.deadline_since(began);
                 let answer = self.shared.ask(until, &request, earlier).await;
                 match answer {
                     Ok(Verdict::Done(Reply::Answered { applied, output })) => return Ok((applied, output)),
+                    Err(Failure::OutOfTime(_) | Failure::Unknown(_)) if self.deadline_since(began) > until => {}
                     // A query has no effect, so a new errand may tell a refusal that an unanswered attempt has hidden.
                     Err(Failure::Unknown(_)) if self.shared.env.now() < until && !self.shared.is_nobody_there() => {}
                     Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
@@ -386,7 +415,15 @@ impl<E: Env> ClusterClient<E> {
     }
 
     pub(super) fn deadline(&self) -> LocalTime {
-        self.shared.env.now().plus_ns(u64::try_from(self.patience.as_nanos()).unwrap_or(u64::MAX))
+        self.deadline_since(self.shared.env.now())
+    }
+
+    /// The default deadline moves if a new client learns the election timeout during a call.
+    fn deadline_since(&self, began: LocalTime) -> LocalTime {
+        began.plus_ns(match self.patience {
+            Some(patience) => u64::try_from(patience.as_nanos()).unwrap_or(u64::MAX),
+            None => self.pace().of_limits().ns(PATIENCE_NS),
+        })
     }
 }
 
@@ -404,6 +441,11 @@ impl Drop for Held<'_> {
 }
 
 impl<E: Env> ClientState<E> {
+    /// The time limit of a first attempt.
+    fn attempt_ns(&self) -> u64 {
+        Errand::default().patience_ns(&self.bond.pace)
+    }
+
     /// The position of the first session with a free place. While all are full, they take turns.
     fn free_session(&self) -> usize {
         let has_place = |session: &Session| self.sessions.len() == 1 || session.places.available_permits() > 0;
@@ -493,11 +535,13 @@ impl<E: Env> ClientState<E> {
                     continue;
                 }
             };
-            let patience_ns = errand.patience_ns().min(until.0 - now.0);
+            let patience_ns = errand.patience_ns(&self.bond.pace).min(until.0 - now.0);
             let member = Arc::clone(&lock(&self.members)[at]);
             errand.asked = at;
             let answer = member.ask(request(), patience_ns, earlier).await;
-            if lock(&self.route).hear(at, now, self.env.now(), &answer) {
+            let answered_at = self.env.now();
+            errand.measure(&self.bond.pace, now, answered_at, &answer);
+            if lock(&self.route).hear(at, now, answered_at, &answer) {
                 self.rerouted.notify_waiters();
             }
             if let Ok(Reply::Refused(Refused::NotLeader { leader: Some(leader) })) = answer {
@@ -524,7 +568,7 @@ impl<E: Env> ClientState<E> {
         if is_known() {
             return;
         }
-        let patience_ns = Errand::default().patience_ns().min(until.0.saturating_sub(self.env.now().0));
+        let patience_ns = self.attempt_ns().min(until.0.saturating_sub(self.env.now().0));
         let answer = asked.ask(Request::Members, patience_ns, &mut Attempts::new()).await;
         let Ok(Reply::Members { members, .. }) = answer else { return };
         if let Some(address) = members.address(leader).filter(|_| !is_known()) {

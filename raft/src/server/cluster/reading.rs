@@ -7,7 +7,6 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
-use super::errand::Errand;
 use super::member::Link;
 use super::{Attempts, ClientState, ClusterClient, Failure};
 use crate::node::request::{Refused, Reply, Request};
@@ -74,7 +73,7 @@ impl<E: Env> ClusterClient<E> {
     ) -> Boxed<'_, Result<(usize, LogIndex, Bytes), Failure>> {
         Box::pin(async move {
             let (shared, earlier) = (&*self.shared, &mut Attempts::new());
-            let mut patience_ns = Errand::default().patience_ns();
+            let mut patience_ns = shared.attempt_ns();
             for asked in 1_usize.. {
                 let turn = first.wrapping_add(asked - 1);
                 match shared.ask_member(turn, patience_ns, until, Request::LocalQuery { query: query.clone() }, earlier).await {

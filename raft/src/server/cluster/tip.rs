@@ -9,7 +9,6 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use tokio::sync::Notify;
 
-use super::errand::Errand;
 use super::reading::PAUSE_NS;
 use super::{Attempts, ClientState, ClusterClient, Failure};
 use crate::node::request::{Reply, Request};
@@ -107,7 +106,7 @@ impl<E: Env> ClientState<E> {
         };
         while is_needed() {
             let (index, turn, began) = (self.tip.applied.index().next(), self.tip.turn.load(Ordering::Relaxed), self.env.now());
-            let (request, patience_ns) = (Request::WaitApplied { index }, Errand::default().patience_ns());
+            let (request, patience_ns) = (Request::WaitApplied { index }, self.attempt_ns());
             match self.ask_member(turn, patience_ns, LocalTime(u64::MAX), request, &mut Attempts::new()).await {
                 Ok(Reply::Answered { applied, .. }) if applied >= index => self.tip.applied.reach(applied),
                 // The member may be cut off from the others.

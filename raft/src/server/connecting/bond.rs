@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
 
 use crate::server::env::tasks::lock;
+use crate::server::pace::{Pace, Scale};
 use crate::server::wire::Introduction;
 use crate::status::Status;
 use crate::types::{BootNumber, ClusterId, NodeId};
@@ -27,17 +28,35 @@ pub(in crate::server) struct Bond {
     pub entrances: Option<tokio::sync::Mutex<Vec<String>>>,
     /// True if the connections log no trouble, because others to the same members do.
     pub is_quiet: bool,
+    /// True for a member or an operator, whose connections claim [reserved places](super::places).
+    pub is_privileged: bool,
+    /// True if a user has given the options of the connections, so that their times never grow.
+    pub has_fixed_options: bool,
+    pub pace: Pace,
     /// The last handshake of each member.
     met: Mutex<BTreeMap<NodeId, (BootNumber, Option<String>)>>,
 }
 
 impl Bond {
-    pub fn quiet() -> Self {
-        Self { is_quiet: true, ..Self::default() }
+    /// For the connections of a member to the others.
+    pub fn of_member(scale: Scale) -> Self {
+        Self::new(Pace::known(scale), true)
     }
 
-    pub fn through(entrances: Vec<String>) -> Self {
-        Self { entrances: (!entrances.is_empty()).then(|| entrances.into()), ..Self::default() }
+    pub fn new(pace: Pace, is_privileged: bool) -> Self {
+        Self { is_privileged, pace, ..Self::default() }
+    }
+
+    pub fn with_fixed_options() -> Self {
+        Self { has_fixed_options: true, ..Self::default() }
+    }
+
+    pub fn quiet(self) -> Self {
+        Self { is_quiet: true, ..self }
+    }
+
+    pub fn through(self, entrances: Vec<String>) -> Self {
+        Self { entrances: (!entrances.is_empty()).then(|| entrances.into()), ..self }
     }
 
     /// Returns whether the last handshake of a member had its address. Only handles tell it.

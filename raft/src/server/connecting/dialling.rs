@@ -70,6 +70,12 @@ pub enum Trouble {
         /// The cause.
         cause: Denial,
     },
+    /// The member has as many clients as it may have.
+    #[error("{address} has reached its limit of clients")]
+    Full {
+        /// The address.
+        address: String,
+    },
 }
 
 /// The result of a handshake.
@@ -80,6 +86,8 @@ pub(in crate::server) enum Handshake<T> {
     Wrong(String),
     /// One side does not trust the other.
     Denied(Denial),
+    /// The expected member has no place for this client.
+    Full,
     /// The connection ended without an answer.
     End,
 }
@@ -101,6 +109,7 @@ impl Trouble {
             Self::HungUp { .. } => 3,
             Self::Stranger { .. } => 4,
             Self::Denied { .. } => 5,
+            Self::Full { .. } => 6,
         }
     }
 
@@ -158,6 +167,7 @@ where
                 Ok(Handshake::Right(identified)) => return Ok(identified),
                 Ok(Handshake::Wrong(found)) => Trouble::Stranger { address, found },
                 Ok(Handshake::Denied(cause)) => Trouble::Denied { address, cause },
+                Ok(Handshake::Full) => Trouble::Full { address },
                 Ok(Handshake::End) => Trouble::HungUp { address },
                 Err(_) => Trouble::Silent { address },
             },

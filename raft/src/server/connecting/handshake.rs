@@ -48,7 +48,7 @@ where
     if shared.env.role(&stream) != Role::Member {
         return Err(Denial::Theirs(Flaw::WrongRole).into());
     }
-    say(&mut stream, Some(ours.to), ours, shared).await?;
+    say(&mut stream, To::Member(ours.to), ours, shared).await?;
     let mut receiver = Receiver::new(shared.limits.codec);
     let hello = hear(&mut stream, &mut receiver, shared).await?;
     let meant = hello.cluster == ours.cluster && hello.from.is_some_and(|peer| peer.node == ours.to);
@@ -71,13 +71,15 @@ where
     Ok(Identified { stream, receiver, hello, ours: false })
 }
 
-/// Sends our handshake to a member, or to a client if `to` is `None`. Clients are told that their pings are answered.
-pub(super) async fn say<S, E>(
-    stream: &mut E::Stream,
-    to: Option<NodeId>,
-    ours: &Hello,
-    shared: &SharedNode<S, E>,
-) -> io::Result<()>
+/// The receiver of a handshake.
+#[derive(Clone, Copy)]
+pub(super) enum To {
+    Member(NodeId),
+    Client { is_refused: bool },
+}
+
+/// Sends our handshake. Clients are told that their pings are answered.
+pub(super) async fn say<S, E>(stream: &mut E::Stream, to: To, ours: &Hello, shared: &SharedNode<S, E>) -> io::Result<()>
 where
     S: StateMachine + Send + 'static,
     E: Env,
@@ -85,14 +87,17 @@ where
     let mut bytes = BytesMut::new();
     let (profile, address) = (&shared.profile, shared.profile.address.clone());
     let told = Introduction { start: profile.start, origin: profile.origin, list: profile.list, ..Introduction::default() };
-    let abilities = match to {
-        None => Abilities { answers_pings: true, told: Introduction { address, ..told }, ..Abilities::default() },
-        Some(to) => {
+    let (to, abilities) = match to {
+        To::Client { is_refused } => {
+            let told = Introduction { address, election_timeout_ns: profile.scale.to_tell(), is_full: is_refused, ..told };
+            (CLIENT, Abilities { answers_pings: true, told, ..Abilities::default() })
+        }
+        To::Member(to) => {
             let are_members = shared.look(|node| [shared.me, to].into_iter().all(|id| node.members().contains(id)));
-            Abilities { kinds: shared.limits.kinds, are_members, address, told, ..Abilities::default() }
+            (to, Abilities { kinds: shared.limits.kinds, are_members, address, told, ..Abilities::default() })
         }
     };
-    codec::encode_hello_with(abilities, &Hello { to: to.unwrap_or(CLIENT), ..*ours }, &mut bytes);
+    codec::encode_hello_with(abilities, &Hello { to, ..*ours }, &mut bytes);
     add(&shared.counters.frames_sent, 1);
     add(&shared.counters.bytes_sent, bytes.len() as u64);
     stream.write_all(&bytes).await?;

@@ -12,6 +12,8 @@ pub mod names;
 
 pub mod backoff;
 
+pub(super) mod places;
+
 pub(super) mod probe;
 
 pub(super) mod responder;

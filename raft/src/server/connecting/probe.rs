@@ -19,6 +19,7 @@ use crate::server::client::{Client, Options};
 use crate::server::compiled::Boxed;
 use crate::server::env::Env;
 use crate::server::network::Denial;
+use crate::server::pace::{Pace, Scale};
 use crate::server::wire::codec::{self, Incoming, Receiver};
 use crate::server::wire::{Abilities, Hello, Introduction};
 use crate::status::Status;
@@ -54,6 +55,8 @@ pub(in crate::server) struct Card {
     pub node: NodeId,
     pub boot: BootNumber,
     pub told: Introduction,
+    /// The round trip of the handshake.
+    pub took_ns: u64,
     /// `None` if it was not asked for, or the node's server does not run.
     pub status: Option<Result<Status, String>>,
 }
@@ -66,6 +69,7 @@ pub(in crate::server) struct Question {
     pub told: Introduction,
     /// The number of further questions to an address that may be a load balancer.
     pub samples: usize,
+    pub scale: Scale,
 }
 
 /// One node, or the lack of one, at one address of a name.
@@ -74,6 +78,13 @@ pub(in crate::server) struct Sighting {
     pub name: String,
     pub address: String,
     pub card: Result<Card, Trouble>,
+}
+
+/// The statuses that a [discovery](discover) waits for.
+#[derive(Clone, Copy)]
+pub(in crate::server) enum Needed {
+    One,
+    All,
 }
 
 impl Card {
@@ -89,8 +100,14 @@ impl Card {
 }
 
 impl Question {
-    pub fn for_status() -> Self {
-        Self { cluster: ClusterId(0), told: Introduction { takes_any: true, ..Introduction::default() }, samples: SAMPLES }
+    pub fn for_status(scale: Scale, is_privileged: bool) -> Self {
+        let told = Introduction { takes_any: true, is_privileged, ..Introduction::default() };
+        Self { cluster: ClusterId(0), told, samples: SAMPLES, scale }
+    }
+
+    /// A member's question for the status.
+    pub fn of_member(scale: Scale) -> Self {
+        Self::for_status(scale, true)
     }
 }
 
@@ -113,10 +130,16 @@ impl Sighting {
 }
 
 /// Asks who listens at an address. A node that waits for a cluster takes note of the invitation.
-pub(in crate::server) async fn probe<E: Env>(env: &E, address: &str, invitation: Option<&Invitation>) -> Result<Found, Trouble> {
+pub(in crate::server) async fn probe<E: Env>(
+    env: &E,
+    address: &str,
+    invitation: Option<&Invitation>,
+    scale: Scale,
+) -> Result<Found, Trouble> {
     let cluster = invitation.map_or(ClusterId(0), |invitation| invitation.cluster);
     let ours = Abilities { address: invitation.and_then(|at| at.address.clone()), ..Abilities::default() };
-    let (card, ..) = dialling::reach(env, address, PATIENCE_NS, |stream| ask(stream, cluster, ours.clone())).await?;
+    let (card, ..) =
+        dialling::reach(env, address, scale.ns(PATIENCE_NS), |stream| ask(env, stream, cluster, ours.clone())).await?;
     Ok(Found { cluster: card.cluster, node: card.node })
 }
 
@@ -126,8 +149,37 @@ pub(in crate::server) async fn survey<E: Env>(env: &E, names: &[String], questio
     all(asked).await.concat()
 }
 
+/// Asks for the statuses of a cluster whose pace may be unknown, and learns it. It asks once more if its time was too short
+/// for the answers that are `needed`.
+pub(in crate::server) async fn discover<E: Env>(
+    env: &E,
+    names: &[String],
+    pace: &Pace,
+    is_privileged: bool,
+    needed: Needed,
+) -> Vec<Sighting> {
+    let (mut scale, mut is_repeated) = (pace.of_attempts(), false);
+    loop {
+        let timeout_at = env.now().plus_ns(scale.ns(PATIENCE_NS));
+        let seen = survey(env, names, &Question::for_status(scale, is_privileged)).await;
+        for card in seen.iter().flat_map(|seen| &seen.card) {
+            pace.note_handshake(card.told.election_timeout_ns, card.took_ns);
+        }
+
+        let count = match needed {
+            Needed::One => 1,
+            Needed::All => seen.len(),
+        };
+        let has_timed_out = env.now() >= timeout_at && answers(&seen).len() < count;
+        if is_repeated || !has_timed_out || pace.after_timeout() <= scale {
+            return seen;
+        }
+        (scale, is_repeated) = (pace.after_timeout(), true);
+    }
+}
+
 async fn survey_name<E: Env>(env: &E, name: &str, question: &Question) -> Vec<Sighting> {
-    let addresses = match dialling::look_up(env, name, PATIENCE_NS).await {
+    let addresses = match dialling::look_up(env, name, question.scale.ns(PATIENCE_NS)).await {
         Ok(addresses) => addresses,
         Err(trouble) => return vec![Sighting { name: name.to_owned(), address: name.to_owned(), card: Err(trouble) }],
     };
@@ -160,31 +212,36 @@ async fn sample<E: Env>(env: &E, name: &str, address: &str, question: &Question)
 
 /// Asks one address over one connection, because a balancer would pass a second one to another node.
 async fn visit<E: Env>(env: &E, address: &str, question: &Question) -> Result<Card, Trouble> {
-    let ask = |stream| ask(stream, question.cluster, Abilities { told: question.told.clone(), ..Abilities::default() });
-    let (mut card, stream, receiver) = dialling::reach_among(env, vec![address.to_owned()], PATIENCE_NS, ask).await?;
+    let patience_ns = question.scale.ns(PATIENCE_NS);
+    let ask = |stream| ask(env, stream, question.cluster, Abilities { told: question.told.clone(), ..Abilities::default() });
+    let (mut card, stream, receiver) = dialling::reach_among(env, vec![address.to_owned()], patience_ns, ask).await?;
     if let Some(cluster) = card.cluster.filter(|_| question.told.takes_any && !card.told.is_starting) {
-        card.status = Some(match dialling::in_time(env, 2 * PATIENCE_NS, status_over(stream, receiver)).await {
+        card.status = Some(match dialling::in_time(env, patience_ns.saturating_mul(2), status_over(stream, receiver)).await {
             Ok(Some(status)) => Ok(status),
+            Ok(None) if card.told.is_full => Err(Trouble::Full { address: address.to_owned() }.to_string()),
             // A member of 37f09a7 serves only a client that has named it.
-            Ok(None) => status_at(env, cluster, card.node, address).await,
+            Ok(None) => status_at(env, cluster, card.node, address, question.scale).await,
             Err(error) => Err(format!("{address}: {error}")),
         });
     }
     Ok(card)
 }
 
-async fn ask<T: AsyncRead + AsyncWrite + Unpin>(
-    mut stream: T,
+async fn ask<E: Env>(
+    env: &E,
+    mut stream: E::Stream,
     cluster: ClusterId,
     ours: Abilities,
-) -> Handshake<(Card, T, Receiver)> {
+) -> Handshake<(Card, E::Stream, Receiver)> {
+    let began = env.now();
     if let Err(error) = say(&mut stream, &Hello { cluster, from: None, to: NodeId(0), boot: BootNumber(0) }, ours).await {
         return Handshake::failed(&error);
     }
     match hear(&mut stream).await {
         Handshake::Right((Hello { cluster, from: Some(peer), boot, .. }, receiver)) => {
             let (cluster, told) = ((boot != BootNumber(0)).then_some(cluster), receiver.abilities().told.clone());
-            Handshake::Right((Card { cluster, node: peer.node, boot, told, status: None }, stream, receiver))
+            let took_ns = env.now().0.saturating_sub(began.0);
+            Handshake::Right((Card { cluster, node: peer.node, boot, told, took_ns, status: None }, stream, receiver))
         }
         Handshake::End => Handshake::End,
         Handshake::Denied(cause) => Handshake::Denied(cause),
@@ -208,10 +265,10 @@ async fn status_over(mut stream: impl AsyncRead + AsyncWrite + Unpin, mut receiv
 }
 
 /// Asks a member for its status over a connection of its own. A member of an older release hangs up at this request.
-pub(super) async fn status_at<E: Env>(env: &E, cluster: ClusterId, node: NodeId, address: &str) -> Result<Status, String> {
-    let bond = Arc::new(Bond::through(vec![address.to_owned()]));
+async fn status_at<E: Env>(env: &E, cluster: ClusterId, node: NodeId, address: &str, scale: Scale) -> Result<Status, String> {
+    let bond = Arc::new(Bond::new(Pace::known(scale), false).through(vec![address.to_owned()]));
     let client = Client::bound(env.clone(), Options::new(cluster, node, address), bond);
-    match client.ask(Request::Status, 2 * PATIENCE_NS).await {
+    match client.ask(Request::Status, scale.ns(2 * PATIENCE_NS)).await {
         Ok(Reply::Status(status)) => Ok(*status),
         Ok(Reply::Refused(refused)) => Err(format!("{address}: {refused}")),
         _ => Err(client.trouble().map_or_else(
@@ -222,8 +279,13 @@ pub(super) async fn status_at<E: Env>(env: &E, cluster: ClusterId, node: NodeId,
 }
 
 /// The status of the member at an address, which must belong to this cluster if one is named.
-pub(in crate::server) async fn member_at<E: Env>(env: &E, address: &str, expected: Option<ClusterId>) -> Result<Status, String> {
-    let seen = survey_name(env, address, &Question { samples: 0, ..Question::for_status() }).await;
+pub(in crate::server) async fn member_at<E: Env>(
+    env: &E,
+    address: &str,
+    expected: Option<ClusterId>,
+    scale: Scale,
+) -> Result<Status, String> {
+    let seen = survey_name(env, address, &Question { samples: 0, ..Question::of_member(scale) }).await;
     let mut ours = answers(&seen);
     ours.retain(|(_, status)| expected.is_none_or(|expected| expected == status.cluster));
     best(&ours).map(|(_, status)| status.clone()).ok_or_else(|| {
@@ -237,9 +299,10 @@ pub(in crate::server) async fn member_at<E: Env>(env: &E, address: &str, expecte
 pub(in crate::server) fn statuses<'a, E: Env>(
     env: &'a E,
     names: &'a [String],
+    pace: &'a Pace,
 ) -> Boxed<'a, Vec<(String, Result<Status, String>)>> {
     Box::pin(async move {
-        let seen = survey(env, names, &Question::for_status()).await;
+        let seen = discover(env, names, pace, true, Needed::All).await;
         let has_several = |one: &Sighting| seen.iter().any(|other| other.name == one.name && other.address != one.address);
         seen.iter().map(|one| (if has_several(one) { &one.address } else { &one.name }.clone(), one.status().cloned())).collect()
     })

@@ -12,6 +12,7 @@ use super::probe::{Card, Invitation, PATIENCE_NS, hear, say};
 use crate::server::env::tasks::{Tasks, lock};
 use crate::server::env::{Env, Listener as _};
 use crate::server::network::Role;
+use crate::server::pace::Scale;
 use crate::server::wire::{Abilities, Hello, Introduction};
 use crate::types::{BootNumber, ClusterId, NodeId, Peer};
 
@@ -46,6 +47,7 @@ impl Responder {
     /// Answers questions while a future runs, and returns its result.
     pub async fn during<E: Env, T>(self: &Arc<Self>, env: &E, listener: &mut E::Listener, work: impl Future<Output = T>) -> T {
         let (tasks, places) = (Tasks::new(env.clone()), Arc::new(Semaphore::new(QUESTIONS_MAX)));
+        let scale = Scale(lock(&self.answer).told.election_timeout_ns.unwrap_or(0));
         let mut work = std::pin::pin!(work);
         // Kept until this future ends or is dropped, which aborts the answers under way.
         let mut under_way = VecDeque::new();
@@ -62,7 +64,7 @@ impl Responder {
             };
             let (this, env) = (Arc::clone(self), env.clone());
             under_way.push_front(tasks.spawn_owned(async move {
-                crate::server::within(&env, PATIENCE_NS, this.respond(&env, stream)).await;
+                crate::server::within(&env, scale.ns(PATIENCE_NS), this.respond(&env, stream)).await;
                 drop(place);
             }));
             under_way.truncate(QUESTIONS_MAX);

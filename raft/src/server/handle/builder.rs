@@ -226,7 +226,8 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// The longest time that a join may make no progress. Default 30 s, and no limit for [`Self::wait_until_added`].
+    /// The longest time that a join may make no progress. Default 30 s, or 30 longest election timeouts if that is more.
+    /// [`Self::wait_until_added`] has no limit by default.
     pub fn join_within(mut self, limit: Duration) -> Self {
         self.settings.join_within = Some(limit);
         self
@@ -271,7 +272,8 @@ impl<M: Replicated> Builder<M> {
     }
 
     /// The shortest time without a leader before a member campaigns. The longest one is twice that, and heartbeats come three times
-    /// as often. It must be well above a round trip between members plus a sync of a disk. Default 150 ms.
+    /// as often. It must be well above a round trip between members plus a sync of a disk. Default 150 ms. Above 500 ms, all
+    /// default time limits grow in proportion, also those of clients.
     pub fn election_timeout(self, shortest: Duration) -> Self {
         let shortest_ns = nanos(shortest);
         self.tune(move |Config { timing, .. }| {

@@ -23,11 +23,12 @@ use super::{BuildError, rivals};
 use crate::membership::Configuration;
 use crate::server::cluster::ClusterClient;
 use crate::server::connecting::backoff::Backoff;
-use crate::server::connecting::bond::{self, DRAWN_DIGITS};
+use crate::server::connecting::bond::{self, Bond, DRAWN_DIGITS};
 use crate::server::connecting::probe::{self, Invitation, Question, SAMPLES, Sighting};
 use crate::server::connecting::responder::Responder;
 use crate::server::env::Env;
 use crate::server::env::tasks::lock;
+use crate::server::pace::Scale;
 use crate::server::wire::Introduction;
 use crate::status::{Kind, Status};
 use crate::types::{ClusterId, LocalTime, NodeId, Peer};
@@ -55,6 +56,7 @@ pub(super) struct Search<'a, E> {
     /// The reason why its folder forbids a founding, if there is one.
     pub no_founding: Option<String>,
     pub until: LocalTime,
+    pub scale: Scale,
 }
 
 /// A folder that has its cluster.
@@ -104,9 +106,9 @@ impl<E: Env> Search<'_, E> {
     /// Asks these names. A node that has found itself in its list tells that list.
     async fn ask(&self, names: &[String], is_listed: bool) -> Vec<Sighting> {
         let own = lock(&self.responder.answer).told.clone();
-        let told = Introduction { takes_any: true, list: own.list.filter(|_| is_listed), ..own };
+        let told = Introduction { takes_any: true, is_privileged: true, list: own.list.filter(|_| is_listed), ..own };
         let samples = SAMPLES.max(3 * self.settings.expected.unwrap_or(0));
-        probe::survey(self.env, names, &Question { cluster: ClusterId(0), told, samples }).await
+        probe::survey(self.env, names, &Question { cluster: ClusterId(0), told, samples, scale: self.scale }).await
     }
 
     /// Asks until the node has a cluster and an address.
@@ -249,12 +251,13 @@ impl<E: Env> Search<'_, E> {
             return Ok(None);
         };
         // A folder that took the id of a cluster without a quorum would stand in the way of that cluster's revival.
-        let client = ClusterClient::of_sightings(self.env, seen).map_err(wait)?;
+        let client = ClusterClient::of_sightings(self.env, seen, Bond::of_member(self.scale)).map_err(wait)?;
+        let left = Duration::from_nanos(self.until.0.saturating_sub(self.env.now().0));
         // A leader applies no barrier while it encodes its state. The join waits for that.
         let is_busy = answers.iter().any(|(_, status)| status.is_leader() && is_at_work(status));
         if !is_busy
             && !mutant!(F13)
-            && let Err(failure) = client.within(QUORUM).barrier().await
+            && let Err(failure) = client.within(left.clamp(QUORUM, self.scale.time(QUORUM))).barrier().await
         {
             return Err(wait(format!(
                 "cluster {} cannot take a member: {failure}; start its other members, or if most of them are lost for ever, run \
@@ -322,7 +325,8 @@ impl<E: Env> Search<'_, E> {
         let founders = self.check_calls(census).and_then(|()| census.founders()).map_err(wait)?;
         let address = self.own_address(census, !census.is_alone())?;
         if self.env.now() < self.quiet_until {
-            return Err(wait("no member has called".to_owned()));
+            let why = "no member has called; a bootstrap waits six election timeouts for that, so `join_within` must be longer";
+            return Err(wait(why.to_owned()));
         }
         self.no_founding.clone().map_or_else(|| census.founds().map_err(wait), |reason| Err(refuse(reason)))?;
         let (me, cluster) = (self.me(), self.settings.cluster.unwrap_or_else(|| ClusterId(draw(self.env, DRAWN_DIGITS))));

@@ -92,7 +92,8 @@ impl<E: Env> Untyped<E> {
         let mut pauses = Backoff::new(PAUSE_NS.0, PAUSE_NS.1, env.entropy());
         let (mut patience, mut seen, mut told_at) = (Patience::new(env.now(), join.within_ns), Seen::default(), env.now());
         loop {
-            let hasty = self.within(Duration::from_nanos(patience.left_ns(env.now())).clamp(STEP / 5, STEP));
+            let hasty =
+                self.within(Duration::from_nanos(patience.left_ns(env.now())).clamp(STEP / 5, self.inner.scale.time(STEP)));
             let (why, is_worth_waiting) = match hasty.step(join, &mut seen).await {
                 Ok(()) => return Ok(()),
                 Err(Wait::Failed(Failure::Halted(halted))) => return Err(BuildError::Halted(halted)),
@@ -217,15 +218,17 @@ impl<E: Env> Untyped<E> {
             };
             let at_its_address = match &member.address {
                 _ if is_here => Occupant::Joiner,
-                Some(address) if silent_for >= join.silence => match member_at(env, address, Some(leader.cluster)).await {
-                    Ok(found) if found.id == self.inner.id => Occupant::Joiner,
-                    Ok(found) if found.id == member.id && found.halted.is_none() => Occupant::Itself,
-                    // The leader may have an older address from its file `peers`. Nothing else would remove this learner.
-                    _ if member.kind == Kind::Learner && logged.address(member.id) == Some(&self.inner.address) => {
-                        Occupant::Joiner
+                Some(address) if silent_for >= join.silence => {
+                    match member_at(env, address, Some(leader.cluster), self.inner.scale).await {
+                        Ok(found) if found.id == self.inner.id => Occupant::Joiner,
+                        Ok(found) if found.id == member.id && found.halted.is_none() => Occupant::Itself,
+                        // The leader may have an older address from its file `peers`. Nothing else would remove this learner.
+                        _ if member.kind == Kind::Learner && logged.address(member.id) == Some(&self.inner.address) => {
+                            Occupant::Joiner
+                        }
+                        _ => Occupant::Neither,
                     }
-                    _ => Occupant::Neither,
-                },
+                }
                 _ => Occupant::Neither,
             };
             absent.push(Absent { id: member.id, kind: member.kind, silent_for, at_its_address });
@@ -237,7 +240,9 @@ impl<E: Env> Untyped<E> {
     async fn is_full(&self, list: &[String], leader: &Status, absent: &[Absent]) -> bool {
         let mut found = BTreeSet::new();
         for address in list {
-            let Ok(status) = member_at(&self.inner.env, address, Some(leader.cluster)).await else { return false };
+            let Ok(status) = member_at(&self.inner.env, address, Some(leader.cluster), self.inner.scale).await else {
+                return false;
+            };
             // A voter that has just returned would fill the list, and lose its place for that reason.
             let was_missed = |member: &Absent| member.id == status.id && member.at_its_address == Occupant::Neither;
             if status.halted.is_none() && absent.iter().any(was_missed) {

@@ -104,7 +104,7 @@ impl<M: Replicated, E: Env> fmt::Debug for Raft<M, E> {
 
 /// Commands, and the end.
 impl<M: Replicated, E: Env> Raft<M, E> {
-    /// The same member with another time limit for each call. Default 10 s.
+    /// The same member with another time limit for each call. Default 10 s, or ten longest election timeouts if that is more.
     #[must_use]
     pub fn within(&self, limit: Duration) -> Self {
         self.untyped.within(limit).typed()

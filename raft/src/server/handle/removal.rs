@@ -9,6 +9,7 @@ use super::Inner;
 use crate::membership::Configuration;
 use crate::node::request::{Reply, Request};
 use crate::server::client::{Client, Options};
+use crate::server::connecting::bond::Bond;
 use crate::server::env::Env;
 use crate::server::shared_node::report::tell_of_removal;
 use crate::status::Status;
@@ -25,8 +26,9 @@ impl<E: Env> Inner<E> {
             return;
         }
         // The status is the older answer, so an entry up to its commit index cannot have been replaced in between.
-        let client = Client::new(self.env.clone(), Options::new(peer.cluster, peer.id, address));
-        let Ok(Reply::Members { since, members }) = client.ask(Request::Members, ANSWER_NS).await else { return };
+        let options = Options::new(peer.cluster, peer.id, address);
+        let client = Client::bound(self.env.clone(), options, Bond::of_member(self.scale).into());
+        let Ok(Reply::Members { since, members }) = client.ask(Request::Members, self.scale.ns(ANSWER_NS)).await else { return };
         let Ok(shared) = self.running() else { return };
         let is_proved = shared.has_core_that(&|core| {
             let (own_since, own) = core.present_members();

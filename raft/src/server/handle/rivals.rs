@@ -38,8 +38,9 @@ async fn ask<E: Env>(inner: &Inner<E>, list: &[String], own: &Status) -> Vec<Sig
         |name: &String| own.members.iter().any(|member| member.address.as_ref() == Some(name) && is_reached(own, member.id));
     let names = Vec::from_iter(list.iter().filter(|name| !is_taken(name)).cloned());
     let (address, member) = (Some(inner.address.clone()), Some(own.id.0));
-    let told = Introduction { start: own.start, origin: own.origin, address, member, takes_any: true, ..Introduction::default() };
-    probe::survey(&inner.env, &names, &Question { cluster: own.cluster, told, samples: 0 }).await
+    let question = Question::of_member(inner.scale);
+    let told = Introduction { start: own.start, origin: own.origin, address, member, ..question.told };
+    probe::survey(&inner.env, &names, &Question { cluster: own.cluster, told, samples: 0, ..question }).await
 }
 
 async fn act_on<E: Env>(inner: &Inner<E>, seen: &[Sighting]) {

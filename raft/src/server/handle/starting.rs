@@ -36,6 +36,7 @@ use crate::server::limits::Limits;
 use crate::server::listen_at;
 use crate::server::native::Native;
 use crate::server::network::{Standard, Tcp};
+use crate::server::pace::Scale;
 use crate::server::requests::status::Profile;
 use crate::server::stores::move_restored;
 use crate::server::tap::Tap;
@@ -272,7 +273,9 @@ async fn prepare<E: Env>(
     let node = known.as_ref().map_or_else(|| draw_id(env), |record| record.me.node);
     let (cluster, given) = (known.as_ref().map(|record| record.cluster), settings.own_address(&listener.address())?);
     let yields = if known.is_some() { content.has_met_copy } else { !settings.founds() };
-    let told = Introduction { address: given.clone(), is_starting: true, yields, ..told };
+    let (config, limits) = settings.for_engine(&Record::of_founder(ClusterId(1), node, String::new()), false);
+    let scale = Scale::of(&config.timing);
+    let told = Introduction { address: given.clone(), is_starting: true, yields, election_timeout_ns: scale.to_tell(), ..told };
     let responder = Responder::new(Card { cluster, node, told, ..Card::default() }, settings.cluster);
     let known = known.map(|record| Known {
         has_peers: !record.peers.is_empty() || file.is_some_and(|file| file.addresses().len() > 1),
@@ -280,14 +283,15 @@ async fn prepare<E: Env>(
         has_met_copy: content.has_met_copy && !mutant!(F15),
         record,
     });
-    let (_, limits) = settings.for_engine(&Record::of_founder(ClusterId(1), node, String::new()), false);
+    let quiet_ns = if settings.may_be_expected { limits.redial_max_ns.saturating_mul(3) } else { 0 };
+    let within_ns = join_within_ns(settings, scale.max(Scale(limits.redial_max_ns)));
     let search = Search {
         env,
         responder: &responder,
         settings,
         given,
         bound: listener.address(),
-        quiet_until: env.now().plus_ns(if settings.may_be_expected { limits.redial_max_ns.saturating_mul(3) } else { 0 }),
+        quiet_until: env.now().plus_ns(quiet_ns),
         no_founding: file.filter(|file| !file.addresses().is_empty()).map(|file| {
             format!(
                 "found {} of a former member, but no log and no other member; mount the log's volume, or remove that file to \
@@ -295,7 +299,9 @@ async fn prepare<E: Env>(
                 file.path().display()
             )
         }),
-        until: env.now().plus_ns(join_within_ns(settings)),
+        until: env.now().plus_ns(within_ns),
+        // One question must not outlast a limit that the user has set.
+        scale: scale.min(Scale(within_ns)),
     };
     let work = async {
         let mut outcome = search.run(known.as_ref()).await?;
@@ -316,8 +322,8 @@ async fn prepare<E: Env>(
     responder.during(env, listener, work).await
 }
 
-fn join_within_ns(settings: &Settings) -> u64 {
-    nanos(settings.join_within.unwrap_or(if settings.role == Role::Added { Duration::MAX } else { JOIN_WITHIN }))
+fn join_within_ns(settings: &Settings, scale: Scale) -> u64 {
+    nanos(settings.join_within.unwrap_or(if settings.role == Role::Added { Duration::MAX } else { scale.time(JOIN_WITHIN) }))
 }
 
 #[inline(never)]
@@ -362,12 +368,12 @@ fn start<E: Env>(
                 && (raft.snapshots.entries, raft.snapshots.bytes) == SNAPSHOT_AFTER,
             ..Profile::default()
         };
-        let peers = record.peers.clone();
+        let (peers, scale) = (record.peers.clone(), Scale::of(&raft.timing));
         let server = launcher(Launch { env: env.clone(), raft, boot, peers, limits, listener, profile, hub: Arc::clone(&hub) });
         let shared = server.node();
         let options = Options { codec: limits.codec, ..Options::new(record.cluster, id, address.as_str()) };
         let inner = Arc::new(Inner {
-            client: own_client(env.clone(), options, Weak::clone(&shared)),
+            client: own_client(env.clone(), options, scale, Weak::clone(&shared)),
             last: Mutex::new((server.status(), server.stats())),
             server: Mutex::new(Some(server)),
             stopping: tokio::sync::Mutex::default(),
@@ -381,6 +387,7 @@ fn start<E: Env>(
             hub,
             id,
             address,
+            scale,
         });
         if !inner.has_joined() {
             record.peers.iter().for_each(|(node, address)| inner.client.know(*node, address));
@@ -395,7 +402,7 @@ fn start<E: Env>(
         };
         let owner = Owner { upkeep: env.spawn(upkeep), inner: Arc::clone(&inner) };
         let raft = Untyped { client: inner.client.clone(), inner, _owner: Some(Arc::new(Mutex::new(owner))) };
-        let join = Join { list: &settings.list, role, voters, within_ns: join_within_ns(&settings), silence };
+        let join = Join { list: &settings.list, role, voters, within_ns: join_within_ns(&settings, scale), silence };
         take_part(&raft, &seen, join).await?;
         tracing::info!(target: "squall", node = id.0, "serves cluster {} at {}", record.cluster, raft.inner.address);
         Ok(raft)
@@ -429,6 +436,11 @@ async fn take_part<E: Env>(raft: &Untyped<E>, seen: &[Sighting], join: Join<'_>)
 }
 
 /// A client that reaches its own member by a call. It must not keep the state machine from being dropped at a shutdown.
-fn own_client<E: Env>(env: E, options: Options, shared: Weak<dyn AnyNode>) -> ClusterClient<E> {
-    ClusterClient::within_member(env, options, Box::new(move |request, fence| Some(shared.upgrade()?.submit(request, fence))))
+fn own_client<E: Env>(env: E, options: Options, scale: Scale, shared: Weak<dyn AnyNode>) -> ClusterClient<E> {
+    ClusterClient::within_member(
+        env,
+        options,
+        scale,
+        Box::new(move |request, fence| Some(shared.upgrade()?.submit(request, fence))),
+    )
 }

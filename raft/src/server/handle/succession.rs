@@ -8,6 +8,8 @@
 
 use std::time::Duration;
 
+use super::nanos;
+use crate::server::pace::Scale;
 use crate::status::Kind;
 use crate::types::NodeId;
 
@@ -48,7 +50,7 @@ pub(super) struct Joiner {
 impl Joiner {
     /// The longest silence for which a join waits.
     pub fn grace(self) -> Duration {
-        self.silence.saturating_mul(2).saturating_add(RESTART)
+        self.silence.saturating_mul(2).saturating_add(Scale(nanos(self.silence)).time(RESTART))
     }
 
     /// The members that leave, or one that the join must wait for.

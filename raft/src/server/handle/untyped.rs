@@ -21,6 +21,7 @@ use crate::server::cluster::{ClusterClient, Failure, Standing};
 use crate::server::compiled::Boxed;
 use crate::server::env::tasks::lock;
 use crate::server::env::{Env, Task as _};
+use crate::server::pace::Scale;
 use crate::server::stats::Stats;
 use crate::status::Status;
 use crate::types::{LogIndex, NodeId, Term};
@@ -68,6 +69,7 @@ pub(super) struct Inner<E: Env> {
     pub env: E,
     pub id: NodeId,
     pub address: String,
+    pub scale: Scale,
     /// `None` from the beginning of a shutdown.
     pub server: Mutex<Option<Box<dyn AnyServer>>>,
     /// Weak, because a shutdown waits until the state machine is dropped.

@@ -13,7 +13,7 @@ use super::{Inner, nanos};
 use crate::membership::Change;
 use crate::node::request::Request;
 use crate::server::cluster::{ClusterClient, Failure};
-use crate::server::connecting::bond::are_kin;
+use crate::server::connecting::bond::{Bond, are_kin};
 use crate::server::connecting::probe::{self, Question, Sighting};
 use crate::server::env::Env;
 use crate::server::files::PeersFile;
@@ -69,7 +69,7 @@ impl Upkeep {
                 inner.pause(LOOK_NS).await;
                 continue;
             }
-            if !hears_leader(&status) {
+            if !hears_leader(&status, inner.scale.ns(SILENCE_NS)) {
                 self.look_for_members(inner, &status).await;
             } else if status.member(inner.id).is_some() && !inner.is_address_in_log() && inner.has_joined() {
                 // The next round tries again.
@@ -83,7 +83,8 @@ impl Upkeep {
     async fn look_for_members<E: Env>(&self, inner: &Inner<E>, own: &Status) {
         let known = own.members.iter().filter_map(|member| member.address.as_ref());
         let addresses = BTreeSet::from_iter(self.list.iter().chain(known).filter(|address| **address != inner.address));
-        let seen = probe::survey(&inner.env, &Vec::from_iter(addresses.into_iter().cloned()), &Question::for_status()).await;
+        let seen =
+            probe::survey(&inner.env, &Vec::from_iter(addresses.into_iter().cloned()), &Question::of_member(inner.scale)).await;
         for (address, theirs) in probe::answers(&seen) {
             if theirs.id == own.id || !are_kin(own, theirs) {
                 continue;
@@ -122,8 +123,9 @@ impl Upkeep {
 /// Gives this member's address to the leader of a peer, if that leader looks for it elsewhere. The member's log lacks that leader, so
 /// no handshake would tell it.
 async fn tell_address<E: Env>(inner: &Inner<E>, peer: &Sighting) -> Result<(), Failure> {
-    let client = ClusterClient::of_sightings(&inner.env, std::slice::from_ref(peer)).map_err(Failure::Address)?;
-    let client = client.within(Duration::from_nanos(SILENCE_NS));
+    let client = ClusterClient::of_sightings(&inner.env, std::slice::from_ref(peer), Bond::of_member(inner.scale))
+        .map_err(Failure::Address)?;
+    let client = client.within(Duration::from_nanos(inner.scale.ns(SILENCE_NS)));
     let leader = client.status_of_leader(client.deadline()).await?;
     if !reaches(&leader, inner.id) && leader.member(inner.id).is_some_and(|me| me.address.as_ref() != Some(&inner.address)) {
         client.change(Change::default().at(inner.id, &inner.address)).await?;
@@ -146,9 +148,9 @@ async fn keep_file<E: Env>(inner: &Inner<E>, file: Option<PeersFile>) {
 }
 
 /// A member without a vote never campaigns, so it may still name a leader that is long gone.
-fn hears_leader(status: &Status) -> bool {
+fn hears_leader(status: &Status, silence_ns: u64) -> bool {
     let contact = status.leader.and_then(|leader| status.member(leader)?.last_contact);
-    status.is_leader() || contact.is_some_and(|span| nanos(span) < SILENCE_NS)
+    status.is_leader() || contact.is_some_and(|span| nanos(span) < silence_ns)
 }
 
 fn reaches(status: &Status, id: NodeId) -> bool {

@@ -77,6 +77,7 @@ impl Diagnosis {
                 Handshake::Right(_) => Handshake::Right(env.now().0.saturating_sub(asked_ns)),
                 Handshake::Wrong(found) => Handshake::Wrong(found),
                 Handshake::Denied(cause) => Handshake::Denied(cause),
+                Handshake::Full => Handshake::Full,
                 Handshake::End => Handshake::End,
             }
         };

@@ -6,6 +6,7 @@
 //! Not here: the stream ([`super::connection`]), when the breaker opens ([`super::peer`]).
 
 use std::collections::VecDeque;
+use std::mem::discriminant;
 use std::sync::Mutex;
 use std::task::{Poll, Waker};
 
@@ -16,6 +17,10 @@ use crate::process::{Label as _, Lane};
 use crate::server::env::tasks::lock;
 use crate::server::limits::Limits;
 use crate::server::stats::{Counters, add, raise};
+
+/// A full control lane that is shorter than this still takes one message of each kind. One input of the node may send several
+/// kinds, such as a heartbeat and a read index. Each repetition would lose the same one.
+const SHORT_LANE: usize = 16;
 
 /// The queues of one peer.
 pub(in crate::server) struct Lanes {
@@ -194,7 +199,11 @@ impl Queues {
             return true;
         }
         match message.lane() {
-            Lane::Control => self.control.len() < limits.control_messages_max,
+            Lane::Control => {
+                let is_new_kind =
+                    || self.control.iter().all(|waiting| discriminant(&waiting.body) != discriminant(&message.body));
+                self.control.len() < limits.control_messages_max || self.control.len() < SHORT_LANE && is_new_kind()
+            }
             Lane::Bulk => {
                 let fits = self.bulk_bytes.saturating_add(message.payload_bytes()) <= limits.bulk_bytes_max;
                 self.bulk.is_empty() || (fits && self.bulk.len() < limits.bulk_messages_max)

@@ -107,7 +107,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             reply_to.send(Answer::Reply(Reply::Refused(refused), None));
             return None;
         }
-        let (this, until) = (self.this.upgrade()?, self.env.now().plus_ns(HOLD_NS));
+        let (this, until) = (self.this.upgrade()?, self.env.now().plus_ns(self.profile.scale.ns(HOLD_NS)));
         self.env.spawn(async move {
             loop {
                 this.env.sleep_until(this.env.now().plus_ns(LOOK_NS)).await;

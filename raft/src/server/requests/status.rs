@@ -19,6 +19,7 @@ use crate::observation::Observation;
 use crate::process::{DiskOp, DiskReply};
 use crate::server::env::Env;
 use crate::server::env::tasks::lock;
+use crate::server::pace::Scale;
 use crate::server::peers::breaker::State;
 use crate::server::shared_node::SharedNode;
 use crate::status::{Breaker, Problem, ProblemKind, Status};
@@ -50,6 +51,8 @@ pub(in crate::server) struct Profile {
     pub start: Option<u64>,
     /// A digest of the list of `join`. Its handshakes tell it.
     pub list: Option<u64>,
+    /// The server fills it in. Its handshakes tell it to clients.
+    pub scale: Scale,
     pub copy: Arc<Mutex<Option<CopyCall>>>,
     pub gate: Option<Arc<dyn Gate>>,
     pub space: Option<Arc<dyn Space>>,

@@ -52,7 +52,7 @@ pub(in crate::server) struct HelloMirror {
     pub(in crate::server) told: Option<Introduction>,
 }
 
-/// The facts that a handle tells about itself. Plain servers, and releases up to 37f09a7, tell none.
+/// The facts that a handle tells about itself. Plain servers tell few, and releases up to 37f09a7 none.
 #[derive(Clone, PartialEq, Eq, prost::Message)]
 pub(in crate::server) struct Introduction {
     /// A random number of this start. Copies of a folder differ in it.
@@ -85,6 +85,15 @@ pub(in crate::server) struct Introduction {
     /// In a question: true if a request follows, whichever member answers.
     #[prost(bool, tag = "10")]
     pub takes_any: bool,
+    /// In an answer: the longest election timeout, if [default times grow](crate::server::pace) with it.
+    #[prost(uint64, optional, tag = "16")]
+    pub election_timeout_ns: Option<u64>,
+    /// In a question: true if a member or an operator claims a [reserved place](crate::server::connecting::places).
+    #[prost(bool, tag = "17")]
+    pub is_privileged: bool,
+    /// In an answer: true if the server has no place for this client, and hangs up.
+    #[prost(bool, tag = "18")]
+    pub is_full: bool,
 }
 
 /// The abilities of the sender of a handshake.

@@ -6,6 +6,7 @@ mod calls;
 mod changes;
 mod clock;
 mod costs;
+mod crowds;
 mod errors;
 mod fences;
 mod founding;

@@ -23,6 +23,24 @@ const LIMIT_NS: u64 = 10_000 * MS;
 /// A limit for messages between the longest append and the longest answer.
 pub(super) const MESSAGE_BYTES: u32 = 1_200 << 10;
 
+/// The manual's factor for default times: the longest election timeout in seconds, but at least 1.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Scale(u64);
+
+impl Scale {
+    pub const fn of(plan: &plan::Plan) -> Self {
+        Self(plan.engine.election_timeout.high.0)
+    }
+
+    pub const fn is_slow(self) -> bool {
+        self.0 > 1_000 * MS
+    }
+
+    pub const fn ns(self, default_ns: u64) -> u64 {
+        if self.is_slow() { (default_ns / MS).saturating_mul(self.0 / 1_000) } else { default_ns }
+    }
+}
+
 /// A short stream of random numbers.
 #[derive(Clone, Copy, Debug)]
 pub struct Sampler(pub(super) u64);
@@ -164,17 +182,18 @@ pub struct Patience {
     /// `None` for the default.
     pub(super) limit_ns: Option<u64>,
     pub(super) drop_ns: Option<u64>,
+    pub(super) scale: Scale,
 }
 
 impl Patience {
-    pub fn draw(bits: u64) -> Self {
+    pub fn draw(bits: u64, scale: Scale) -> Self {
         let sampler = &mut Sampler(bits);
-        let span_ns = Some(if sampler.one_in(16) { 0 } else { sampler.span_ns() });
+        let span_ns = Some(if sampler.one_in(16) { 0 } else { scale.ns(sampler.span_ns()) });
         match sampler.below(8) {
-            0 => Self { limit_ns: None, drop_ns: span_ns },
-            1 | 2 => Self { limit_ns: span_ns, drop_ns: None },
-            3..6 => Self { limit_ns: Some((500 + sampler.below(1_500)) * MS), drop_ns: None },
-            _ => Self::default(),
+            0 => Self { limit_ns: None, drop_ns: span_ns, scale },
+            1 | 2 => Self { limit_ns: span_ns, drop_ns: None, scale },
+            3..6 => Self { limit_ns: Some(scale.ns((500 + sampler.below(1_500)) * MS)), drop_ns: None, scale },
+            _ => Self { scale, ..Self::default() },
         }
     }
 
@@ -183,7 +202,7 @@ impl Patience {
     }
 
     pub(super) fn in_ns(self) -> u64 {
-        self.limit_ns.unwrap_or(LIMIT_NS)
+        self.limit_ns.unwrap_or(self.scale.ns(LIMIT_NS))
     }
 
     /// Waits for a call, and reports it if it outlasts its limit.

@@ -12,7 +12,7 @@ use squall_raft::{ClusterClient, Consistency, Done, Failure, LogIndex, NodeId, S
 use super::draw::Swarm;
 use super::methods::{Method, Promise};
 use super::reports::{Found, Invocation, Return};
-use super::{Cluster, Patience, Report, Sampler};
+use super::{Cluster, Patience, Report, Sampler, Scale};
 use crate::host::Sim;
 use crate::life::ENTRANCE;
 use crate::service::{Member, Service, Via};
@@ -23,6 +23,7 @@ pub(super) struct Callee {
     pub env: Sim,
     pub service: Arc<dyn Service>,
     pub swarm: Swarm,
+    pub scale: Scale,
     pub via: Via,
     /// The status of a member at the first contact.
     pub first: Status,
@@ -66,7 +67,7 @@ impl Callee {
             } else {
                 Reading::Round
             },
-            patience: Patience::draw(sampler.next()),
+            patience: Patience::draw(sampler.next(), self.scale),
         }
     }
 

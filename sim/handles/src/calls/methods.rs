@@ -133,7 +133,7 @@ mod tests {
         ("Raft", "builder env", "store"),
         ("Raft", "add add_learner remove replace change shutdown", "life"),
         ("ClusterClient", "connect new with_connections within reading env", "calls"),
-        ("ClusterClient", "add add_learner remove replace change", "life"),
+        ("ClusterClient", "connect_as_operator add add_learner remove replace change", "life"),
     ];
 
     /// The calls that bundled scenarios never make, with the reason.
@@ -142,6 +142,9 @@ mod tests {
         ("Raft::builder_for", "it only calls `builder_with`"),
         ("Raft::cluster_in_memory", "it brings an environment of its own"),
         ("Raft::retyped", "it is hidden"),
+        ("ClusterClient::of_one", "it is hidden"),
+        ("ClusterClient::pace", "it is hidden"),
+        ("ClusterClient::statuses_with_pace", "it is hidden"),
         ("Raft::report", "the storm of the commit log calls it"),
         ("ClusterClient::cluster", "the storm of the commit log calls it"),
     ];

@@ -17,7 +17,7 @@ mod watching;
 pub use self::caller::{Caller, Spec, words};
 pub use self::checks::Entry;
 pub use self::checks::{Checks, Ledger};
-pub use self::draw::{Patience, Sampler, Swarm};
+pub use self::draw::{Patience, Sampler, Scale, Swarm};
 pub use self::making::fetch_backup;
 pub use self::reports::{Call, Reply, Report, Return};
 pub use self::serving::{Local, answer};

@@ -16,7 +16,7 @@ use super::draw::Swarm;
 use super::making::Callee;
 use super::methods::{Method, Promise};
 use super::reports::{Found, Invocation, Planned};
-use super::{Call, MS, Patience, Reply, Sampler};
+use super::{Call, MS, Patience, Reply, Sampler, Scale};
 use crate::life::ENTRANCE;
 use crate::process;
 use crate::service::{Via, Work};
@@ -31,14 +31,14 @@ pub struct Local(RefCell<Vec<(u64, Arc<Callee>)>>);
 impl Callee {
     pub(super) fn new(local: &process::Local, via: Via, first: Status) -> Self {
         let (env, service, swarm) = (local.env.clone(), Arc::clone(&local.config.service), Swarm::of(local.config.plan.seed));
-        Self { env, service, swarm, via, first, link: None, is_standard: true }
+        Self { env, service, swarm, scale: Scale::of(&local.config.plan), via, first, link: None, is_standard: true }
     }
 }
 
 pub async fn answer(local: Rc<process::Local>, Call(planned): Call) -> Reply {
     let (service, sampler) = (&local.config.service, &mut planned.sampler.clone());
     let Some(callee) = callee(&local, &planned, Sampler(!sampler.next())).await else {
-        local.env.sleep(PAUSE_NS).await;
+        local.env.sleep(Scale::of(&local.config.plan).ns(PAUSE_NS)).await;
         return Reply::Absent;
     };
     let (Work::Command(bytes) | Work::Query(bytes)) = &planned.work else {
@@ -56,7 +56,7 @@ pub async fn answer(local: Rc<process::Local>, Call(planned): Call) -> Reply {
         return Reply::Done { answer: answer.clone(), text: text.clone(), index };
     }
     if end.took_ns < call.patience.drop_ns.unwrap_or(call.patience.in_ns()) {
-        local.env.sleep(PAUSE_NS).await;
+        local.env.sleep(callee.scale.ns(PAUSE_NS)).await;
     }
     match end.failure() {
         Some(Failure::Refused(Refused::Unreadable)) => Reply::Unreadable,
@@ -68,7 +68,7 @@ pub async fn answer(local: Rc<process::Local>, Call(planned): Call) -> Reply {
 /// Draws the call of an operation. A user's service gets the plain ones, which tell their index.
 fn invocation(callee: &Callee, planned: &Planned, sampler: &mut Sampler) -> Invocation {
     let is_query = matches!(planned.work, Work::Query(_));
-    let patience = Patience { limit_ns: Some(planned.wait_ns), drop_ns: None };
+    let patience = Patience { limit_ns: Some(planned.wait_ns), drop_ns: None, scale: callee.scale };
     if !callee.service.is_built_in() {
         let call = callee.invocation(if is_query { Method::QueryAt } else { Method::CommandAt }, 0, sampler);
         return Invocation { reading: if call.relies_on_lease() { Reading::Round } else { call.reading }, patience, ..call };

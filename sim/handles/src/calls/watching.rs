@@ -35,7 +35,7 @@ pub async fn beside(local: Rc<Local>) {
             biased;
             why = member.ended() => break why,
             Some(told) = streams.leaderships.next() => Some(told),
-            () = env.sleep((20 + sampler.below(400)) * MS) => None,
+            () = env.sleep(callee.scale.ns((20 + sampler.below(400)) * MS)) => None,
         };
         let calls = if told.is_some_and(|told| told.is_leader) { 3 } else { 1 };
         while let Some(leadership) = told {

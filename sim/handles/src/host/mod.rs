@@ -149,6 +149,11 @@ impl Runtime {
         Self { host, executor, sockets, disk_ops, at_disk, outputs }
     }
 
+    /// Lets TCP wait for a round trip before it retransmits.
+    pub(crate) const fn expect_round_trip(&mut self, span_ns: u64) {
+        self.sockets.round_trip_ns = span_ns;
+    }
+
     /// The environment of its tasks.
     #[must_use]
     pub fn env(&self) -> Sim {

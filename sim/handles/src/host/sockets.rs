@@ -17,11 +17,11 @@ use super::packet::{Kind, Packet};
 use super::stream::{End, Stream};
 use super::{Host, MS, Out, lock};
 
-/// The time until a packet that has not arrived is sent again. It doubles with each attempt.
+/// The least time until a packet that has not arrived is sent again. It doubles with each attempt.
 const RETRANSMIT_NS: u64 = 40 * MS;
 
-/// The longest such time. A closed end gives up there.
-const RETRANSMIT_NS_MAX: u64 = 8 * RETRANSMIT_NS;
+/// The longest such time is so many times the first. A closed end gives up there.
+const RETRANSMIT_FACTOR_MAX: u64 = 8;
 
 /// The latency between two ends on one machine.
 const LOOPBACK_NS: u64 = 50_000;
@@ -32,6 +32,8 @@ pub(super) const FREE_PORTS: std::ops::Range<u16> = 32_768..61_000;
 /// The packets of a process that are not settled yet.
 #[derive(Default)]
 pub(super) struct Sockets {
+    /// The longest round trip without faults. A real kernel measures it.
+    pub round_trip_ns: u64,
     flights: Vec<Flight>,
     /// The ends that must answer a packet with a reset.
     refusals: Vec<End>,
@@ -73,9 +75,13 @@ impl Sockets {
     /// Sends all that an end has written.
     pub(super) fn flush(&mut self, host: &Host, from: End, out: &mut dyn FnMut(Out)) {
         if let Some(packet) = from.flush() {
-            self.watch(host, from, packet.number, RETRANSMIT_NS);
+            self.watch(host, from, packet.number, self.first_pause_ns());
             self.send(host, packet, out);
         }
+    }
+
+    fn first_pause_ns(&self) -> u64 {
+        RETRANSMIT_NS.max(self.round_trip_ns)
     }
 
     fn watch(&mut self, host: &Host, from: End, number: u64, pause_ns: u64) {
@@ -107,13 +113,14 @@ impl Sockets {
     #[cold]
     fn retransmit(&mut self, host: &Host, from: End, pause_ns: u64, out: &mut dyn FnMut(Out)) {
         let packet = from.signal(Kind::Retransmit);
-        let gives_up = from.is_gone() && (pause_ns == RETRANSMIT_NS_MAX || packet.to.is_new() || packet.to.is_gone());
+        let pause_max_ns = self.first_pause_ns().saturating_mul(RETRANSMIT_FACTOR_MAX);
+        let gives_up = from.is_gone() && (pause_ns == pause_max_ns || packet.to.is_new() || packet.to.is_gone());
         // The world drops packets for a machine without a process, so its kernel's reset comes from here.
         if gives_up || host.directory.is_refusing(packet.to.machine()) {
             return self.reset(&from);
         }
         self.flights.retain(|flight| flight.from != from);
-        self.watch(host, from, packet.number, (2 * pause_ns).min(RETRANSMIT_NS_MAX));
+        self.watch(host, from, packet.number, (2 * pause_ns).min(pause_max_ns));
         self.send(host, packet, out);
     }
 

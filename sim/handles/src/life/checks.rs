@@ -18,6 +18,7 @@ use super::recovery::Recovery;
 use super::site::{NEW, Place};
 use super::{Life, SECOND_NS, calm_despite, calm_ns, id_of};
 use crate::Cx;
+use crate::calls::Scale;
 use crate::disk::Disk;
 use crate::report::Exit;
 use crate::scenario::{Family, Join, Mark, Nanos, What};
@@ -211,7 +212,7 @@ impl Life {
         let state = self.machine(machine);
         let (kind, launch) = (state.folder.kind, &state.launch);
         let is_removed = id_of(cx, machine).is_some_and(|id| self.changes.removed.contains(&id));
-        let limit = launch.join_within.map_or(30 * SECOND_NS, |_| self.site.settings.join_within.0);
+        let limit = launch.join_within.map_or(Scale::of(cx.plan).ns(30 * SECOND_NS), |_| self.site.settings.join_within.0);
         let has_waited = has_clock_jumped(cx) || state.started_ns.is_some_and(|at_ns| cx.now_ns() - at_ns >= limit / 5 * 4);
         let is_behind = matches!(error, Some(BuildError::Join(why)) if why.contains("it does not catch up"));
         if is_behind && !has_clock_jumped(cx) && cx.judge.health.chart(machine).applied_ns + SECOND_NS / 2 > cx.now_ns() {
@@ -286,7 +287,7 @@ impl Life {
                 }
                 _ => continue,
             };
-            let within_ns = within_ns + 2 * cx.plan.engine.election_timeout.high.0;
+            let within_ns = Scale::of(cx.plan).ns(within_ns) + 2 * cx.plan.engine.election_timeout.high.0;
             if calm_ns.min(cx.now_ns() - since_ns.max(recovered_ns)) > within_ns {
                 fail(cx, check, format!("node {machine} {what} for more than {}", Nanos(within_ns)));
             }

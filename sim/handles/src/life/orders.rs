@@ -13,7 +13,7 @@ use squall_raft::types::NodeId;
 use squall_raft::{ClusterClient, Failure};
 
 use super::ENTRANCE;
-use crate::calls::{Patience, fetch_backup};
+use crate::calls::{Patience, Scale, fetch_backup};
 use crate::process::Local;
 
 /// A public call, named after its method.
@@ -50,7 +50,7 @@ pub(super) enum Answer {
 }
 
 pub(crate) async fn answer(local: Rc<Local>, Order { call, key }: Order) -> Reply {
-    let patience = Patience::draw(key);
+    let patience = Patience::draw(key, Scale::of(&local.config.plan));
     // A handle and a client have these methods, but share no trait.
     macro_rules! change {
         ($on:expr) => {
@@ -69,7 +69,7 @@ pub(crate) async fn answer(local: Rc<Local>, Order { call, key }: Order) -> Repl
             let member = member.within(patience.limit());
             return patience.timed(&local.env, &call, async { change!(member) }).await;
         }
-        let client = ClusterClient::connect(local.env.clone(), ENTRANCE).await?.within(patience.limit());
+        let client = ClusterClient::connect_as_operator(local.env.clone(), ENTRANCE).await?.within(patience.limit());
         if matches!(call, Call::Backup) {
             return fetch_backup(&client).await.map(|(_, bytes)| Answer::Backup(bytes.into()));
         }

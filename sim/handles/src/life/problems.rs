@@ -9,7 +9,7 @@ use squall_raft::{BuildError, Failure, NodeId};
 use super::checks::fail;
 use super::folders::Kind;
 use super::{LOOK_NS, Life, SECOND_NS, calm_despite, calm_ns, id_of};
-use crate::calls::Return;
+use crate::calls::{Return, Scale};
 use crate::report::Exit;
 use crate::run::sight::position;
 use crate::scenario::{Defect, Family, Mark, Nanos, What};
@@ -76,7 +76,7 @@ impl Life {
             *certain = is_certain.then(|| certain.filter(|(was, _)| *was == cause.is_there).unwrap_or((cause.is_there, now_ns)));
             let Some((is_there, since_ns)) = *certain else { continue };
             let calm_ns = if is_there && kind == ProblemKind::Lagging { calm_despite(cx, &causes_lag) } else { calm_ns(cx) };
-            let (limit, name) = (Nanos(SECOND_NS * if is_there { named_s } else { ended_s }), kind.name());
+            let (limit, name) = (Nanos(Scale::of(cx.plan).ns(SECOND_NS * if is_there { named_s } else { ended_s })), kind.name());
             if calm_ns.min(now_ns - since_ns.max(started_ns)) <= limit.0 + LOOK_NS {
                 continue;
             }

@@ -175,8 +175,7 @@ impl<E: Env> DistributedLog<E> {
         Box::pin(async move {
             if matches!(answer, Err(Error::Unreadable(_))) {
                 for (id, address, status) in self.cluster().statuses().await {
-                    let Ok(status) = status else { continue };
-                    let member = ClusterClient::new(self.cluster().env().clone(), status.cluster, &[(id, address)].into());
+                    let Ok(member) = status.map(|_| self.cluster().of_one(id, &address)) else { continue };
                     if let Ok(done) = member.read_local::<CommitLog>(Command::Read { from, records_max }).await
                         && match &done.answer {
                             Ok(Answer::Records(records, _)) => !records.is_empty(),

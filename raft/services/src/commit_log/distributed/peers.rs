@@ -125,13 +125,13 @@ impl<E: Env> Drop for Peer<E> {
 }
 
 impl<E: Env> Peers<E> {
-    pub fn follow(&mut self, env: &E, status: &Status, budget: &Arc<Budget>) {
+    pub fn follow(&mut self, own: &ClusterClient<E>, status: &Status, budget: &Arc<Budget>) {
         let (mut before, others) =
             (std::mem::take(&mut self.0), || status.members.iter().filter(|member| member.id != status.id));
         for key in others().filter(|it| it.kind != Kind::Witness).filter_map(|it| Some((it.id, it.address.clone()?))) {
             let peer = before.remove(&key).unwrap_or_else(|| {
-                let client = ClusterClient::new(env.clone(), status.cluster, &[key.clone()].into()).within(PATIENCE);
-                Peer(client.clone(), env.spawn(Arc::clone(budget).keep_asking(key.0, client)))
+                let client = own.of_one(key.0, &key.1).within(own.pace().limit(PATIENCE));
+                Peer(client.clone(), own.env().spawn(Arc::clone(budget).keep_asking(key.0, client)))
             });
             self.0.insert(key, peer);
         }

@@ -58,7 +58,9 @@ pub(super) async fn tend<E: Env>(raft: Raft<CommitLog, E>) {
     let mut upkeep =
         Upkeep { raft, peers: Peers(BTreeMap::new()), scrubbed: 0, scrubs_at: now, repairs_at: now, hands_over_at: now };
     loop {
-        upkeep.peers.follow(env, &upkeep.raft.status(), &budget);
+        if let Ok(own) = upkeep.raft.client() {
+            upkeep.peers.follow(own, &upkeep.raft.status(), &budget);
+        }
         // The next round repeats whatever has failed.
         if upkeep.round(budget.successor()).await != Ok(true) {
             tokio::select! {
@@ -73,7 +75,8 @@ pub(super) async fn tend<E: Env>(raft: Raft<CommitLog, E>) {
 impl<E: Env> Upkeep<E> {
     /// Returns whether the next round should follow at once.
     async fn round(&mut self, successor: Option<NodeId>) -> Result<bool, Failure> {
-        let (id, now, hasty) = (self.raft.id(), self.raft.env().now(), self.raft.within(Duration::from_nanos(PATIENCE_NS)));
+        let limit = self.raft.client()?.pace().limit(Duration::from_nanos(PATIENCE_NS));
+        let (id, now, hasty) = (self.raft.id(), self.raft.env().now(), self.raft.within(limit));
         let (scrubbed, repairs, env) =
             ((now >= self.scrubs_at).then_some(self.scrubbed), now >= self.repairs_at, hasty.env().clone());
         let examine = move |log: &CommitLog| (env.now(), log.examine(scrubbed, repairs), env.now());

@@ -25,13 +25,17 @@ const STARTING_NS: u64 = 100_000_000;
 /// Looks at the member and reports its figures, until it has ended.
 pub(super) async fn watch<E: Env>(inner: &Inner<E>) {
     let mut lags = Lags::default();
+    // A member of a slow cluster may be behind for longer, so lags get only one of several looks.
+    let mut rounds = (0..inner.scale.ns(ROUND_NS) / ROUND_NS).cycle();
     #[cfg(feature = "metrics")]
     let mut figures = super::metrics::Figures::default();
     loop {
         note(inner, ProblemKind::Certificate, inner.env.certificate_problem().await.filter(|_| !mutant!(P07)));
         let snapshots = inner.running().map(|shared| shared.snapshots_under_way()).ok();
         let status = inner.status();
-        note(inner, ProblemKind::Lagging, lags.look(&status, snapshots.as_deref().unwrap_or_default()));
+        if rounds.next() == Some(0) {
+            note(inner, ProblemKind::Lagging, lags.look(&status, snapshots.as_deref().unwrap_or_default()));
+        }
         #[cfg(feature = "metrics")]
         figures.publish(&inner.status(), &inner.stats());
         match (status.role, snapshots) {

@@ -97,7 +97,7 @@ impl<E: Env> Survey<E> {
         loop {
             let doubts = lock(&board.facts).doubts;
             let own = inner.status();
-            let (heard, told) = peers.ask(&inner.env, &own, board.used().version).await;
+            let (heard, told) = peers.ask(&inner.env, &own, board.used().version, inner.scale).await;
             // A member that catches up goes through the members of the past. One that has joined and is alone has all entries.
             let has_all = leader(&own, &heard)
                 .map_or(inner.has_joined() && told.is_empty() && own.member(own.id).is_some(), |leader| {

@@ -13,6 +13,7 @@ use crate::server::client::{Client, Options};
 use crate::server::connecting::bond::Bond;
 use crate::server::env::Env;
 use crate::server::handle::typed::layout::stamp;
+use crate::server::pace::Scale;
 use crate::status::{Kind, Status};
 use crate::types::NodeId;
 
@@ -29,7 +30,7 @@ pub(super) struct Peer<E: Env> {
 
 impl<E: Env> Peers<E> {
     /// Asks all at the same time. Every member is known to read the version `used`.
-    pub async fn ask(&mut self, env: &E, own: &Status, used: u32) -> (Vec<Status>, Vec<Told>) {
+    pub async fn ask(&mut self, env: &E, own: &Status, used: u32, scale: Scale) -> (Vec<Status>, Vec<Told>) {
         let (mut before, mut pending) = (std::mem::take(&mut self.0), Vec::new());
         let known = own.version.filter(|version| *version <= used);
         for member in own.members.iter().filter(|member| member.id != own.id && member.kind != Kind::Witness) {
@@ -39,9 +40,9 @@ impl<E: Env> Peers<E> {
             let (tell, answer) = oneshot::channel();
             if let Some(address) = &member.address {
                 let options = Options::new(own.cluster, member.id, address);
-                let connect = || Arc::new(Client::bound(env.clone(), options, Bond::quiet().into()));
+                let connect = || Arc::new(Client::bound(env.clone(), options, Bond::of_member(scale).quiet().into()));
                 let client = Arc::clone(&peer.link.get_or_insert_with(|| (address.clone(), connect())).1);
-                env.spawn(async move { drop(tell.send(ask(&client, known).await)) });
+                env.spawn(async move { drop(tell.send(ask(&client, known, scale.ns(PATIENCE_NS)).await)) });
             }
             pending.push((member.id, peer, answer));
         }
@@ -59,19 +60,19 @@ impl<E: Env> Peers<E> {
 }
 
 /// The status of a member, and the level that it reads. `known` is a version that it reads, if no higher one matters.
-async fn ask<E: Env>(client: &Client<E>, known: Option<u32>) -> Option<(Status, Level)> {
-    let Ok(Reply::Status(status)) = client.ask(Request::Status, PATIENCE_NS).await else { return None };
+async fn ask<E: Env>(client: &Client<E>, known: Option<u32>, patience_ns: u64) -> Option<(Status, Level)> {
+    let Ok(Reply::Status(status)) = client.ask(Request::Status, patience_ns).await else { return None };
     let version = match status.version.or(known) {
         Some(version) => version,
-        None => version_of_older(client, status.machine.as_ref()?).await?,
+        None => version_of_older(client, status.machine.as_ref()?, patience_ns).await?,
     };
     let reads = Level::new(version, status.version.is_some());
     Some((*status, reads))
 }
 
 /// The first release of the handle tells its version only when it refuses a newer query. That release's words cannot change.
-async fn version_of_older<E: Env>(client: &Client<E>, machine: &str) -> Option<u32> {
+async fn version_of_older<E: Env>(client: &Client<E>, machine: &str, patience_ns: u64) -> Option<u32> {
     let query = stamp(machine, u32::MAX).into();
-    let Ok(Reply::Answered { output, .. }) = client.ask(Request::LocalQuery { query }, PATIENCE_NS).await else { return None };
+    let Ok(Reply::Answered { output, .. }) = client.ask(Request::LocalQuery { query }, patience_ns).await else { return None };
     str::from_utf8(&output).ok()?.rsplit_once("expected at most ")?.1.parse().ok()
 }

@@ -250,8 +250,9 @@ pub(in crate::server) fn encode_hello_with(abilities: Abilities, hello: &Hello, 
 }
 
 /// Like [`encode_hello`], for a client of this release.
-pub(in crate::server) fn encode_client_hello(hello: &Hello, into: &mut BytesMut) {
-    encode_hello_with(Abilities { reads_second_format: true, ..Abilities::default() }, hello, into);
+pub(in crate::server) fn encode_client_hello(hello: &Hello, is_privileged: bool, into: &mut BytesMut) {
+    let told = Introduction { is_privileged, ..Introduction::default() };
+    encode_hello_with(Abilities { reads_second_format: true, told, ..Abilities::default() }, hello, into);
 }
 
 /// Like [`encode_hello`], for a member that answers the client's pings.

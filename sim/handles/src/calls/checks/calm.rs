@@ -3,7 +3,7 @@
 use squall_raft::config::Limits;
 use squall_raft::observation::Observation;
 
-use super::super::{Cluster, MS, Report, Swarm};
+use super::super::{Cluster, MS, Report, Scale, Swarm};
 use crate::clock::RATE_PPM_TRUE;
 use crate::extras::PlanExtras;
 use crate::plan::Plan;
@@ -19,6 +19,13 @@ use crate::world::WorldEvent;
 /// A cluster is calm so long after its founding or an election.
 const SETTLED_NS: u64 = 700 * MS;
 
+/// A calm cluster answers within this time. It allows for one attempt at a member that is gone, and for a held command.
+const PROMPT_NS: u64 = 1_200 * MS;
+
+/// A slow cluster gets so many steps more to settle, and to answer. A step is a round trip, a durable write and a heartbeat.
+const SETTLED_STEPS: u64 = 6;
+const PROMPT_STEPS: u64 = 16;
+
 /// The time between two looks at the calls that are under way.
 const LOOK_NS: u64 = 100 * MS;
 
@@ -28,8 +35,14 @@ pub(super) struct Calm {
     pub keeps_leases: bool,
     /// True if no session ends, and none forgets an answer.
     pub keeps_answers: bool,
+    /// A calm cluster answers within this time.
+    pub prompt_ns: u64,
+    settled_ns: u64,
+    /// `tend` looks at the state at least this often.
+    tend_ns: u64,
     drift_ppm: u32,
-    /// The time from which nothing excuses a call. It never comes in a plan with faults, slow links or disks, or tight limits.
+    /// The time from which nothing excuses a call. It never comes in a plan with faults, tight limits, or an election
+    /// timeout that is too short for its links and disks.
     from_ns: u64,
     /// The last look of `tend` at each machine.
     tended_ns: Vec<u64>,
@@ -45,18 +58,26 @@ impl Calm {
         let swarm = Swarm::of(plan.seed);
         let has_default_limits = settings::engine(plan, 1).is_ok_and(|config| config.limits == Limits::default());
         let keeps_answers = has_default_limits && engine.session_expiry.0 == 0 && !swarm.has_long_values;
+
+        let is_quick =
+            network.latency.high.max(disk.fsync.high).max(disk.write.high).0 <= 10 * MS && engine.heartbeat.0 <= 100 * MS;
+        let commit_ns = 2 * network.latency.high.0 + disk.write.high.0 + disk.fsync.high.0;
+        let has_suiting_timeout = Scale::of(plan).is_slow() && 2 * commit_ns <= engine.election_timeout.low.0;
+        let step_ns = if is_quick { 0 } else { commit_ns + engine.heartbeat.0 };
         let is_mild = plan.faults.len() == 1
             && PlanExtras::of(plan).deployment.is_none_or(|it| it.join != Join::Balancer)
             && network.loss_ppm == 0
-            && network.latency.high.max(disk.fsync.high).max(disk.write.high).0 <= 10 * MS
+            && (is_quick || has_suiting_timeout)
             && (disk.slow_ppm == 0 || disk.slow.high.0 <= 100 * MS)
-            && engine.heartbeat.0 <= 100 * MS
             && engine.apply_time.high.0 == 0
             && !swarm.is_tight
             && keeps_answers;
         Self {
             keeps_leases: plan.clocks.iter().all(|clock| clock.rate_ppm.abs_diff(RATE_PPM_TRUE) <= drift_ppm),
             keeps_answers,
+            prompt_ns: PROMPT_NS + PROMPT_STEPS * step_ns,
+            settled_ns: SETTLED_NS + SETTLED_STEPS * step_ns,
+            tend_ns: 1_000 * MS + PROMPT_STEPS * step_ns,
             drift_ppm,
             from_ns: if is_mild { 0 } else { u64::MAX },
             tended_ns: vec![0; position(plan.nodes + 1)],
@@ -69,7 +90,7 @@ impl Calm {
         match *event {
             WorldEvent::Observed { observation, .. } => match *observation {
                 report::Report::Serves | report::Report::Members(..) | report::Report::Node(Observation::RoleChanged { .. }) => {
-                    self.from_ns = self.from_ns.max(ns + SETTLED_NS);
+                    self.from_ns = self.from_ns.max(ns + self.settled_ns);
                 }
                 report::Report::Node(Observation::SnapshotTaken { .. }) => self.snapshot_ns = ns,
                 report::Report::Call(Report::Tends { .. }) => self.tended_ns[position(node)] = ns,
@@ -105,7 +126,7 @@ impl Calm {
 
     /// A member of a calm cluster whose `tend` is overdue.
     pub fn idle_tend(&self, now_ns: u64, roster: &Roster) -> Option<u64> {
-        let since_ns = now_ns.saturating_sub(1_000 * MS);
+        let since_ns = now_ns.saturating_sub(self.tend_ns);
         let mut idle = roster.of_main().filter(|(node, seat)| seat.serves && self.tended_ns[position(*node)] < since_ns);
         idle.find(|(_, seat)| self.is_calm(since_ns, (seat.member.unwrap_or_default().0, seat.origin), roster))
             .map(|(node, _)| node)

@@ -4,7 +4,6 @@ use squall_checkers::violation::Property;
 use squall_raft::Failure;
 use squall_raft::node::request::Refused;
 
-use super::super::MS;
 use super::super::draw::MESSAGE_BYTES;
 use super::super::methods::Method;
 use super::{Begun, Checks, Promise, Return, Rules, Verdict};
@@ -15,9 +14,6 @@ use crate::system::At;
 
 const FAILURES: Rules = Rules("failures", Property::Linearizability);
 const CALM: Rules = Rules("calm", Property::Liveness);
-
-/// A calm cluster answers within this time. It allows for one attempt at a member that is gone, and for a held command.
-const PROMPT_NS: u64 = 1_200 * MS;
 
 /// The bytes that a session adds to a command.
 const SESSION_BYTES: u64 = 25;
@@ -40,7 +36,7 @@ impl Checks {
         let may_be_new = command.is_none_or(|it| it.version > 1 || it.odd != Odd::Plain || it.new.len() > 4_096);
         let gives_up_early = end.took_ns < call.patience.in_ns() && waits_to_the_end(begun, end);
         let is_order = matches!(promise, Promise::HandOver | Promise::Campaign | Promise::Snapshot | Promise::Backup);
-        let is_hurried = call.patience.in_ns() < PROMPT_NS || self.waits_for_writes(begun);
+        let is_hurried = call.patience.in_ns() < self.calm.prompt_ns || self.waits_for_writes(begun);
         let is_troubled = !is_calm || is_hurried;
         let is_fenced_out = call.method.is_fenced() && !has_led_throughout(begun, end, roster);
         // The first says whether the call can fail so at all, and the second whether it may do so now.
@@ -88,7 +84,7 @@ impl Checks {
             let waited_ns = at.ns - begun.at.ns;
             let asks_all = matches!(begun.call.method, Method::Statuses | Method::StatusesAt);
             let may_wait = asks_all || self.waits_for_writes(begun) || self.names_stranger(begun);
-            if waited_ns > PROMPT_NS && !may_wait && self.is_calm_for(begun, roster) {
+            if waited_ns > self.calm.prompt_ns && !may_wait && self.is_calm_for(begun, roster) {
                 return Err(CALM.breach("a call hangs on a healthy cluster", since(begun)));
             }
         }
