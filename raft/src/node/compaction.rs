@@ -147,6 +147,10 @@ impl<S: StateMachine> Node<S> {
             self.feed_witnesses(now, out);
         }
         let NodePhase::Running(running) = &mut self.phase else { return };
+        running.snapshots.backups.expire(now);
+        if running.snapshots.room() == Room::Short && !running.snapshots.has_streams {
+            running.snapshots.backups.release();
+        }
         // Before the next file is begun, because the disk may have no room for both.
         if running.snapshots.has_surplus(self.config.raft.snapshots.retained) && running.may_remove_snapshots() {
             running.remove_old_snapshots(&self.config.raft);
@@ -227,7 +231,7 @@ impl<S: StateMachine> Running<S> {
         self.core.durable_log().index.min(self.core.commit_index())
     }
 
-    /// Removes the snapshots that newer ones replace. One that is being sent stays. So does the one that the
+    /// Removes the snapshots that newer ones replace. One that a follower or a backup reads stays. So does the one that the
     /// core offers: it may have ignored a leader's newer one during a campaign.
     fn remove_old_snapshots(&mut self, config: &Config) {
         let settled = self.settled();

@@ -9,6 +9,7 @@ mod answers;
 mod applying;
 mod arriving;
 mod audit;
+mod backups;
 mod booting;
 mod compaction;
 mod draft;

@@ -20,6 +20,7 @@
 use bytes::Bytes;
 
 use super::arriving::{self, Arriving};
+use super::backups::Backups;
 use super::draft::{Draft, Source, Step, piece_of_state};
 use super::kept::{Files, Kept};
 use super::request::Reply;
@@ -51,6 +52,7 @@ const ROOM_PAUSE_NS: u64 = 20_000_000;
 pub(super) struct Snapshots<S> {
     pub schedule: Schedule,
     pub kept: Kept,
+    pub backups: Backups,
     /// Requests for a snapshot, with the last entry that each must cover.
     asked: Vec<(RequestId, LogIndex)>,
     draft: Option<Draft<S>>,
@@ -128,6 +130,7 @@ impl<S: StateMachine> Snapshots<S> {
             garbage: useless.into_iter().map(|(last, _)| file_name(last)).chain(parts).collect(),
             begun,
             kept: Kept::new(kept),
+            backups: Backups::default(),
             newest: Bytes::new(),
             asked: Vec::new(),
             draft: None,
@@ -440,6 +443,9 @@ impl<S: StateMachine> Snapshots<S> {
         }
         if let Some(at) = self.pieces.iter().position(|piece| *piece == op) {
             self.pieces.remove(at);
+            if matches!(result, Err(DiskError::NoSpace)) {
+                self.backups.release();
+            }
             return Some(self.piece_written(config, result.is_ok()));
         }
         if self.writing != Some(op) {
@@ -610,7 +616,7 @@ impl<S: StateMachine> Snapshots<S> {
     /// counted, because the log that a crash leaves may not fit the others.
     pub fn retain(&mut self, count: usize, settled: LogIndex, is_needed: impl Fn(LogId) -> bool) {
         let old = self.kept.count_up_to(settled).saturating_sub(count);
-        let gone = self.kept.take_useless(old, |last, _| !is_needed(last));
+        let gone = self.kept.take_useless(old, |last, _| !is_needed(last) && !self.backups.holds(last));
         if !gone.is_empty() {
             self.reserve.want(); // The disk may have refused it beside these.
         }
@@ -706,7 +712,8 @@ impl<S: StateMachine> Snapshots<S> {
     /// unless backups read streams.
     pub fn remove_stale(&mut self, helps: impl Fn(LogId) -> bool) {
         let log_bytes = if self.has_streams { u64::MAX } else { self.light.as_ref().map_or(0, |light| light.log_bytes) };
-        let stale = self.kept.take_useless(self.kept.count(), |last, bytes| bytes <= log_bytes && !helps(last));
+        let is_stale = |last, bytes| bytes <= log_bytes && !helps(last) && !self.backups.holds(last);
+        let stale = self.kept.take_useless(self.kept.count(), is_stale);
         self.garbage.extend(stale.into_iter().map(file_name));
     }
 }

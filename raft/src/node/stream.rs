@@ -200,9 +200,10 @@ impl<S: StateMachine> Streams<S> {
     }
 
     /// A follower may lose even the last part, and get it again only after a minute.
-    pub fn remove_idle(&mut self, now: LocalTime, is_sent: impl Fn(LogId) -> bool) {
+    pub fn remove_idle(&mut self, now: LocalTime, is_sent: impl Fn(LogId) -> bool, is_held: impl Fn(LogId) -> bool) {
         self.ready.retain_mut(|it| {
-            it.used_at.get_or_insert(now).is_within_ns(if is_sent(it.last) { 4 * IDLE_NS } else { it.stays_ns }, now)
+            let stays_ns = if is_sent(it.last) { 4 * IDLE_NS } else { it.stays_ns };
+            it.used_at.get_or_insert(now).is_within_ns(stays_ns, now) || is_held(it.last)
         });
     }
 

@@ -18,7 +18,11 @@ use crate::wal::messages::about;
 use crate::wal::new_folder;
 use crate::{Refused, shell, terminal};
 
-/// A busy member may replace its snapshot while it is read. The backup then begins again, so often at most.
+/// The reason why a backup that had begun did not end.
+const SNAPSHOT_LOST: &str = "the snapshot was lost while it was read: it is damaged, or its member has replaced it after a \
+                             restart, for lack of room, or because it runs a release up to 0.1.3";
+
+/// A member may lose the snapshot while it is read. The backup then begins again, so often at most.
 const ATTEMPTS: u32 = 3;
 
 /// The bytes between two lines of progress.
@@ -36,7 +40,7 @@ pub(super) async fn backup(client: &Client, file: &Path) -> Result<Report, Stop>
     let draft = Draft::claim(file)?;
     let mut written = download(client, &draft).await;
     for _ in 1..ATTEMPTS {
-        if matches!(written, Err(Stop::Cluster(Failure::Refused(Refusal::NoSnapshot)))) {
+        if lacks_snapshot(&written) {
             written = download(client, &draft).await;
         }
     }
@@ -45,10 +49,17 @@ pub(super) async fn backup(client: &Client, file: &Path) -> Result<Report, Stop>
     {
         written = Err(Stop::Explained(why));
     }
+    if lacks_snapshot(&written) && draft.file.metadata().is_ok_and(|draft| draft.len() > 0) {
+        written = Err(Stop::Explained(SNAPSHOT_LOST.to_owned()));
+    }
     let (index, bytes) = written?;
     draft.publish(file)?;
     let text = format!("{} has everything up to entry {index}, in {bytes} bytes", shell::quoted(file));
     Ok(Report::done(text, json!({ "file": file.display().to_string(), "index": index.0, "bytes": bytes })))
+}
+
+const fn lacks_snapshot<T>(result: &Result<T, Stop>) -> bool {
+    matches!(result, Err(Stop::Cluster(Failure::Refused(Refusal::NoSnapshot))))
 }
 
 async fn download(client: &Client, draft: &Draft) -> Result<(LogIndex, u64), Stop> {

@@ -5,6 +5,7 @@
 //!
 //! Not here: the member whose snapshot is taken ([`super::backup_source`]), the log of the new folder ([`crate::store::revival`]).
 
+use std::collections::VecDeque;
 use std::io::{self, Read};
 
 use bytes::Bytes;
@@ -34,10 +35,10 @@ pub struct Backup<E: Env> {
     client: ClusterClient<E>,
     node: NodeId,
     last: LogId,
-    /// The bytes before the snapshot, until they are taken.
-    head: Option<Bytes>,
+    /// The bytes before the snapshot and the result of the first read, until they are taken.
+    ahead: VecDeque<Result<Option<Bytes>, Failure>>,
     offset: u64,
-    /// True once the first record has named `last`. A disk may return another snapshot, whose checksums are right.
+    /// True once the first record has named `last` or a newer entry. A disk may return an older snapshot, whose checksums are right.
     has_header: bool,
     /// `None` behind the last record.
     records: Option<Records>,
@@ -53,15 +54,18 @@ impl<E: Env> ClusterClient<E> {
         let status = self.snapshot_for_backup().await?;
         let mut head = MAGIC.to_vec();
         put_record(status.machine.unwrap_or_default().as_bytes(), &mut head);
-        Ok(Backup {
+        let mut backup = Backup {
             client: self.clone(),
             node: status.id,
             last: status.snapshot,
-            head: Some(head.into()),
+            ahead: VecDeque::new(),
             offset: 0,
             has_header: false,
             records: Some(Records::default()),
-        })
+        };
+        // The member holds the snapshot from the first read on, and that read settles the index.
+        backup.ahead = [Ok(Some(head.into())), backup.read().await].into();
+        Ok(backup)
     }
 }
 
@@ -75,18 +79,27 @@ impl<E: Env> Backup<E> {
     /// The next bytes; `None` when the backup is whole and all its checksums were right.
     ///
     /// # Errors
-    /// [`Refused::NoSnapshot`] if the snapshot is damaged, or the member has replaced it meanwhile. A new backup may succeed.
+    /// [`Refused::NoSnapshot`] if the snapshot is damaged, or the member has dropped it. A member keeps a replaced snapshot
+    /// for a minute after each call, unless it restarts or is short of room. A new backup may succeed.
     pub async fn next(&mut self) -> Result<Option<Bytes>, Failure> {
-        if self.head.is_some() {
-            return Ok(self.head.take());
+        match self.ahead.pop_front() {
+            Some(ahead) => ahead,
+            None => self.read().await,
         }
+    }
+
+    async fn read(&mut self) -> Result<Option<Bytes>, Failure> {
         let Some(records) = &mut self.records else { return Ok(None) };
         let bytes = self.client.read_snapshot(self.node, self.last, self.offset).await?;
+        let is_first = self.offset == 0;
         self.offset += bytes.len() as u64;
         records.add(&bytes);
         loop {
             match records.take_record() {
                 Ok(Some(record)) if !self.has_header => match SnapshotHeader::decode(&record) {
+                    Ok(header) if is_first && header.last.index > self.last.index => {
+                        (self.last, self.has_header) = (header.last, true);
+                    }
                     Ok(header) if header.last != self.last => return Err(Failure::Refused(Refused::NoSnapshot)),
                     Err(SnapshotFault::Damaged) => return Err(Failure::Refused(Refused::NoSnapshot)),
                     _ => self.has_header = true,

@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use tokio::sync::Semaphore;
 
 use super::answers::{Answer, ReplyTo};
 use super::gate::Gate;
@@ -28,6 +29,9 @@ use crate::types::{LogId, LogIndex, NodeId, SessionId};
 
 /// The length of a piece of a backup.
 const PIECE_BYTES: u64 = 512 << 10;
+
+/// The bound of the queue of reads for backups. Each backup has one read in flight.
+const BACKUP_READS_MAX: usize = 64;
 
 /// The longest wait for an entry. The client then asks another member, because this one may be cut off.
 const WAIT_NS: u64 = 250_000_000;
@@ -64,6 +68,18 @@ pub(in crate::server) struct Profile {
     pub has_slow_queries: bool,
     /// See [`Node::snapshot_in_proportion`](crate::node::Node::snapshot_in_proportion).
     pub snapshots_in_proportion: bool,
+}
+
+/// The queue of reads for backups. They take turns, so that a backup on a fast link starves no other one.
+pub(in crate::server) struct BackupReads {
+    places: Arc<Semaphore>,
+    turn: Semaphore,
+}
+
+impl Default for BackupReads {
+    fn default() -> Self {
+        Self { places: Arc::new(Semaphore::new(BACKUP_READS_MAX)), turn: Semaphore::new(1) }
+    }
 }
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
@@ -155,12 +171,14 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
     /// Reads one piece at a time, so that backups cannot keep the disk from the node's own snapshots.
     fn read_snapshot(&self, last: LogId, offset: u64, reply_to: ReplyTo) {
-        let (Ok(turn), Some(this)) = (Arc::clone(&self.backups).try_acquire_owned(), self.this.upgrade()) else {
+        let (Ok(place), Some(this)) = (Arc::clone(&self.backups.places).try_acquire_owned(), self.this.upgrade()) else {
             return reply_to.send(Answer::Reply(Reply::Refused(Refused::Busy), None));
         };
         self.env.spawn(async move {
             let env = this.env.disk_beside().unwrap_or_else(|| this.env.clone());
             let len = PIECE_BYTES.min(u64::from(this.limits.codec.message_bytes_max) / 2);
+            let last = this.state().node.hold_for_backup(this.env.now(), last, offset, len);
+            let turn = this.backups.turn.acquire().await;
             let streamed = this.state().node.read_stream(last, offset, len);
             let read = match streamed {
                 Some(step) => {
@@ -174,7 +192,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 Some(DiskReply::Bytes(bytes)) => Reply::SnapshotBytes(bytes),
                 _ => Reply::Refused(Refused::NoSnapshot),
             };
-            drop(turn);
+            drop((turn, place));
             reply_to.tell(reply, &this.room, &this.counters);
         });
     }

@@ -39,7 +39,7 @@ use super::limits::Limits;
 use super::peers::lanes::Lanes;
 use super::requests::answers::{Answer, ReplyTo, Room};
 use super::requests::progress::Progress;
-use super::requests::status::Profile;
+use super::requests::status::{BackupReads, Profile};
 use super::requests::waiting::Waiting;
 use super::stats::Counters;
 use super::tap::Tap;
@@ -70,8 +70,7 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
     pub(super) has_snapshots: bool,
     /// No other lock is taken under this one.
     pub(super) problems: Mutex<BTreeMap<ProblemKind, String>>,
-    /// Held while a piece of a backup is read.
-    pub(super) backups: Arc<Semaphore>,
+    pub(super) backups: BackupReads,
     /// The last entry that the node has applied.
     pub(super) applied: Arc<Progress>,
     pub(super) counters: Counters,
@@ -232,7 +231,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             profile,
             has_snapshots,
             problems: Mutex::default(),
-            backups: Arc::new(Semaphore::new(1)),
+            backups: BackupReads::default(),
             applied: Arc::default(),
             counters: Counters::default(),
             #[cfg(feature = "mutants")]

@@ -1,6 +1,7 @@
 //! The typed handle, on a network and disks in memory unless a test needs real ones.
 
 mod admin;
+mod backups;
 mod callers;
 mod calls;
 mod changes;

@@ -46,8 +46,6 @@ pub(super) struct Calm {
     from_ns: u64,
     /// The last look of `tend` at each machine.
     tended_ns: Vec<u64>,
-    /// The last time at which a snapshot was taken.
-    snapshot_ns: u64,
     look_ns: u64,
 }
 
@@ -81,7 +79,6 @@ impl Calm {
             drift_ppm,
             from_ns: if is_mild { 0 } else { u64::MAX },
             tended_ns: vec![0; position(plan.nodes + 1)],
-            snapshot_ns: 0,
             look_ns: 0,
         }
     }
@@ -92,7 +89,6 @@ impl Calm {
                 report::Report::Serves | report::Report::Members(..) | report::Report::Node(Observation::RoleChanged { .. }) => {
                     self.from_ns = self.from_ns.max(ns + self.settled_ns);
                 }
-                report::Report::Node(Observation::SnapshotTaken { .. }) => self.snapshot_ns = ns,
                 report::Report::Call(Report::Tends { .. }) => self.tended_ns[position(node)] = ns,
                 _ => {}
             },
@@ -109,11 +105,6 @@ impl Calm {
         let leader = || roster.leader().map(|leader| roster.seat(leader)).filter(|seat| seat.origin == origin);
         since_ns >= self.from_ns
             && leader().and_then(|seat| seat.members.as_ref()).is_some_and(|members| members.members().into_iter().all(serves))
-    }
-
-    /// Returns whether a member has taken a snapshot since a time. It may have replaced that of a backup.
-    pub const fn has_snapshot_since(&self, since_ns: u64) -> bool {
-        self.snapshot_ns >= since_ns
     }
 
     pub const fn is_look_due(&mut self, now_ns: u64) -> bool {

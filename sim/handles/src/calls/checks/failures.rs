@@ -53,10 +53,7 @@ impl Checks {
             Failure::Refused(Refused::Unreadable) => (is_command && may_be_new, !is_calm),
             Failure::Refused(Refused::NotLeader { .. }) if is_command => (is_fenced_out, true),
             Failure::Refused(Refused::MayNotCampaign) => (promise == Promise::Campaign, true),
-            Failure::Refused(Refused::NoSnapshot) => (
-                matches!(promise, Promise::Snapshot | Promise::Backup),
-                !is_calm || promise == Promise::Backup && self.calm.has_snapshot_since(begun.at.ns),
-            ),
+            Failure::Refused(Refused::NoSnapshot) => (matches!(promise, Promise::Snapshot | Promise::Backup), !is_calm),
             Failure::Refused(_) if call.method == Method::VerifyLeader => (true, !is_calm || !roster.seat(begun.at.node).leads),
             Failure::Refused(_) | Failure::Address(_) => {
                 (is_order || promise == Promise::Status, is_troubled || self.names_stranger(begun))
