@@ -105,7 +105,7 @@ impl Core {
     }
 
     /// True if the node would still be in its present term after a crash.
-    pub(super) fn term_is_durable(&self) -> bool {
+    pub(crate) fn term_is_durable(&self) -> bool {
         !self.hard_changed && self.io.hard <= self.io.durable
     }
 }

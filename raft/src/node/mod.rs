@@ -103,6 +103,14 @@ pub struct Node<S: StateMachine> {
     lacking: Lacking,
     /// Set as soon as this start is noted on the disk.
     identity: Option<Box<Identity>>,
+    pub(crate) failed_writes: FailedWrites,
+}
+
+/// The writes that were not durable when the log failed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct FailedWrites {
+    pub vote: bool,
+    pub entries: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -156,6 +164,7 @@ impl<S: StateMachine> Process for Node<S> {
             ignores_digests: false,
             lacking: Lacking::default(),
             identity: None,
+            failed_writes: FailedWrites::default(),
         }
     }
 
@@ -328,6 +337,10 @@ impl<S: StateMachine> Node<S> {
             Some(StoreEvent::Durable(id)) => self.on_durable(now, id, out),
             Some(StoreEvent::Fetched(entries)) => self.step(now, core::Input::Fetched(entries), out),
             Some(StoreEvent::Failed(error)) => {
+                if let Some(core) = self.core() {
+                    let entries = core.durable_log().index < core.log().last().index;
+                    self.failed_writes = FailedWrites { vote: !core.term_is_durable(), entries };
+                }
                 // From here on it is unknown which writes are durable, so the node promises and acknowledges nothing.
                 self.step(now, core::Input::DiskFailed, out);
                 if let NodePhase::Running(running) = &mut self.phase {

@@ -99,6 +99,16 @@ pub enum Snapshot {
     NothingNew(LogIndex),
 }
 
+/// The answer to [`ClusterClient::campaign_unless_leader`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Campaign {
+    /// The member campaigns. It may lose.
+    Started,
+    /// The member is the leader already.
+    IsLeader,
+}
+
 impl<E: Env> ClusterClient<E> {
     /// Waits until the leader has applied every command that it had accepted before this call. It writes an empty entry.
     ///
@@ -272,6 +282,21 @@ impl<E: Env> ClusterClient<E> {
     /// [`Refused::MayNotCampaign`] if the member leads, hears a leader, or has no vote.
     pub async fn campaign(&self, who: impl Into<Who>) -> Result<(), Failure> {
         self.order(&*self.member(&who.into())?, Request::Campaign, self.deadline()).await.map(drop)
+    }
+
+    /// Like [`Self::campaign`], but tells a leader from the other members that refuse. It asks for the role after the refusal.
+    ///
+    /// # Errors
+    /// [`Refused::MayNotCampaign`] if the member hears another leader, or cannot be elected.
+    pub async fn campaign_unless_leader(&self, who: impl Into<Who>) -> Result<Campaign, Failure> {
+        let (member, until) = (self.member(&who.into())?, self.deadline());
+        match self.order(&member, Request::Campaign, until).await {
+            Err(refusal @ Failure::Refused(Refused::MayNotCampaign)) => match self.order(&member, Request::Status, until).await? {
+                Reply::Status(status) if status.is_leader() => Ok(Campaign::IsLeader),
+                _ => Err(refusal),
+            },
+            other => other.map(|_| Campaign::Started),
+        }
     }
 
     /// Lets a member take a snapshot, and shorten its log.

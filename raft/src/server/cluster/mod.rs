@@ -77,7 +77,7 @@ use bytes::Bytes;
 use thiserror::Error;
 use tokio::sync::{Notify, Semaphore, oneshot};
 
-pub use self::admin::{Snapshot, Who};
+pub use self::admin::{Campaign, Snapshot, Who};
 use self::errand::{Errand, Verdict};
 pub use self::following::Addresses;
 use self::member::{Attempts, Link, Member};

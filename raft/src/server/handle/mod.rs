@@ -50,7 +50,7 @@ pub use self::events::{Event, Leadership, Leaderships, Observer, Overflow};
 pub use self::machine::{Machine, Raw, Replicated};
 pub use self::reading::Consistency;
 use self::untyped::{Inner, Untyped};
-use super::cluster::{ClusterClient, Failure, Snapshot, Who};
+use super::cluster::{Campaign, ClusterClient, Failure, Snapshot, Who};
 use super::env::Env;
 use super::network::Standard;
 pub use super::requests::space::Space;
@@ -287,6 +287,11 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     /// Lets this member campaign now: [`ClusterClient::campaign`].
     pub async fn campaign(&self) -> Result<(), Failure> {
         self.client()?.campaign(self.id()).await
+    }
+
+    /// Like [`Self::campaign`], but tells whether this member leads: [`ClusterClient::campaign_unless_leader`].
+    pub async fn campaign_unless_leader(&self) -> Result<Campaign, Failure> {
+        self.client()?.campaign_unless_leader(self.id()).await
     }
 
     /// Lets this member take a snapshot: [`ClusterClient::snapshot`]. It has the commands that this member has applied. A follower

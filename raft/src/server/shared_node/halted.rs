@@ -6,6 +6,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use crate::greeting::Objection;
+use crate::node::FailedWrites;
 use crate::process::DiskError;
 use crate::store::StoreError;
 use crate::store::log_store::MARKER;
@@ -39,13 +40,14 @@ pub struct Halted {
     pub store: Option<String>,
     /// True if the member runs in a handle, which has other remedies than a server.
     pub(super) has_handle: bool,
+    pub(super) failed_writes: FailedWrites,
 }
 
 /// The part of a member that has caused its halt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum HaltCause {
-    /// Entries or the vote cannot be written or read. One store has both.
+    /// Entries or the vote cannot be written or read. [`Halted::vote_failed`] and [`Halted::append_failed`] say which.
     Log,
     /// The snapshot store cannot be used, or no snapshot has the entries that the log has dropped.
     Snapshot,
@@ -109,6 +111,18 @@ impl Halted {
         }
     }
 
+    /// Returns whether the log failed before a new term or vote was durable.
+    #[must_use]
+    pub const fn vote_failed(&self) -> bool {
+        self.failed_writes.vote
+    }
+
+    /// Returns whether the log failed before new entries were durable. One write can hold a vote and entries, so both can fail.
+    #[must_use]
+    pub const fn append_failed(&self) -> bool {
+        self.failed_writes.entries
+    }
+
     /// The finding, if the member was started without its own log. It replaces the engine's words, which suit no handle.
     fn wrong_folder(&self) -> Option<String> {
         let place = self.folder.as_ref().map(|folder| format!(" in {}", folder.display())).unwrap_or_default();
@@ -167,6 +181,7 @@ mod tests {
             store: None,
             machine: None,
             has_handle: false,
+            failed_writes: FailedWrites::default(),
         }
     }
 

@@ -502,7 +502,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let machine = state.node.machine_failure().map(str::to_owned).or_else(|| state.last_words.clone());
         let store = state.node.log_store_failure().map(str::to_owned).or_else(|| self.env.snapshot_store_failure());
         let has_handle = self.profile.machine.is_some();
-        Halted { node: self.me, reason, machine, error: state.node.store_error().cloned(), folder, failure, store, has_handle }
+        let (error, failed_writes) = (state.node.store_error().cloned(), state.node.failed_writes);
+        Halted { node: self.me, reason, machine, error, folder, failure, store, has_handle, failed_writes }
     }
 
     fn set_alarm(&self, state: &NodeState<S>) {

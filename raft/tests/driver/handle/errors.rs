@@ -5,6 +5,7 @@ use std::sync::Arc;
 use squall_raft::membership::{Change, ChangeError};
 use squall_raft::node::request::Refused;
 use squall_raft::server::HaltCause;
+use squall_raft::server::cluster::Campaign;
 use squall_raft::server::stores::{MemLog, MemSnapshots};
 use squall_raft::{Failure, Raft};
 use tokio::sync::Mutex;
@@ -21,6 +22,8 @@ async fn each_refusal_has_its_variant() {
     let b = b.builder::<Notes>().join("a:1").learner().start().await.unwrap().within(LONG);
     assert!(matches!(b.verify_leader().await, Err(Failure::Refused(Refused::NotLeader { .. }))));
     assert_eq!((a.campaign().await, a.status().is_leader()), (Err(Failure::Refused(Refused::MayNotCampaign)), true));
+    assert_eq!(a.campaign_unless_leader().await, Ok(Campaign::IsLeader));
+    assert_eq!(b.campaign_unless_leader().await, Err(Failure::Refused(Refused::MayNotCampaign)));
     assert_eq!(a.change(Change::default().learner(b.id())).await, Err(Failure::Change(ChangeError::Nothing)));
     assert!(matches!(a.remove("z:1").await, Err(Failure::UnknownMember(_))));
     assert_eq!(a.apply("x".repeat(1_000)).await, Err(Failure::Refused(Refused::TooLarge)));
@@ -60,10 +63,27 @@ async fn a_halt_names_the_store_that_has_failed() {
     log.notes().fails = "write";
     a.apply("lost".into()).await.unwrap_err();
     assert_eq!(cause_of_halt(&a).await, HaltCause::Log);
+    assert!(matches!(a.ended().await, Failure::Halted(halted) if halted.append_failed() && !halted.vote_failed()));
 
     let b = b.steady().snapshot_store(snapshots.clone()).start().await.unwrap().within(LONG);
     write(&b, "one").await;
     snapshots.notes().panics = "publish";
     b.snapshot().await.unwrap_err();
     assert_eq!(cause_of_halt(&b).await, HaltCause::Snapshot);
+}
+
+#[tokio::test]
+async fn a_failed_vote_is_told_from_a_failed_append() {
+    let ([a, b], log) = (hosts(), Watched::<MemLog>::default());
+    let (a, network) = (a.start_steady().await, a.network);
+    let b = b.steady().tune(|config| config.elections.pre_vote = false).log_store(log.clone()).join("a:1").start().await.unwrap();
+    write(&a, "one").await;
+    while a.hand_over_to(a.id()).await.is_err() {}
+    network.disconnect("a:1", "b:1");
+    let term = b.status().term;
+    until("that it campaigns", || b.status().term > term.next()).await;
+
+    log.notes().fails = "write";
+    assert_eq!(cause_of_halt(&b).await, HaltCause::Log);
+    assert!(matches!(b.ended().await, Failure::Halted(halted) if halted.vote_failed() && !halted.append_failed()));
 }

@@ -141,6 +141,8 @@ mod tests {
         ("Raft::builder_with", "it starts state machines of bytes, as a user's `Storm` does"),
         ("Raft::builder_for", "it only calls `builder_with`"),
         ("Raft::cluster_in_memory", "it brings an environment of its own"),
+        ("Raft::campaign_unless_leader", "it only makes the requests of `campaign` and `status`"),
+        ("ClusterClient::campaign_unless_leader", "the same"),
         ("Raft::retyped", "it is hidden"),
         ("ClusterClient::of_one", "it is hidden"),
         ("ClusterClient::pace", "it is hidden"),
