@@ -15,6 +15,8 @@ const SHALLOW_LEVELS_MAX: usize = 32;
 const STACK_BYTES: usize = LEVELS_MAX * (64 << 10);
 /// No level begins with less stack than this.
 const SPARE_STACK_BYTES: usize = 8 << 20;
+/// A level of a drop or a merge needs far less stack than one of serde.
+const DROP_STACK_BYTES: usize = LEVELS_MAX * (4 << 10);
 
 /// The kinds of nesting, which are counted separately.
 #[derive(Clone, Copy)]
@@ -84,6 +86,11 @@ pub(super) fn with_enough_stack<R>(mut work: impl FnMut(&mut Depth) -> Result<R,
 }
 
 /// Runs some work on a stack that holds the deepest value. It costs a few system calls.
-pub(in super::super) fn on_large_stack<R>(work: impl FnOnce() -> R) -> R {
+pub(super) fn on_large_stack<R>(work: impl FnOnce() -> R) -> R {
     stacker::grow(STACK_BYTES, work)
+}
+
+/// Runs some work on a stack on which the deepest value can be dropped.
+pub(in super::super) fn on_drop_stack<R>(work: impl FnOnce() -> R) -> R {
+    stacker::grow(DROP_STACK_BYTES, work)
 }

@@ -16,7 +16,7 @@ use bytes::Bytes;
 
 use self::layout::{Decoded, admit_command, answer, no_answer, open, read_answer, read_command, stamp, to_first_format};
 use self::pieces::{Pieces, Trust, merged};
-use super::encoding::depth::on_large_stack;
+use super::encoding::depth::on_drop_stack;
 use super::encoding::rescue::decode_state;
 use super::encoding::{Format, encode, encode_checked, fingerprint};
 use super::survey::{Board, Level, Sample, Surveyed};
@@ -109,10 +109,18 @@ struct Shared<M> {
     replaced: Mutex<Vec<M>>,
 }
 
+impl<M> Shared<M> {
+    fn drop_replaced(&self) {
+        let replaced = std::mem::take(&mut *lock(&self.replaced));
+        if std::mem::needs_drop::<M>() && !replaced.is_empty() {
+            on_drop_stack(|| drop(replaced));
+        }
+    }
+}
+
 impl<M> Drop for Shared<M> {
     fn drop(&mut self) {
-        let replaced = std::mem::take(&mut *lock(&self.replaced));
-        on_large_stack(|| drop(replaced));
+        self.drop_replaced();
     }
 }
 
@@ -190,10 +198,7 @@ impl<M: Machine> Typed<M> {
     /// The state, which is decoded first if it comes from a snapshot. `None` after a failure.
     #[inline(never)]
     fn state(&self) -> Option<&M> {
-        let replaced = std::mem::take(&mut *lock(&self.shared.replaced));
-        if !replaced.is_empty() {
-            on_large_stack(|| drop(replaced));
-        }
+        self.shared.drop_replaced();
         if self.state.get().is_none() && self.failure().is_none() {
             let state = match &self.pieces {
                 Some(pieces) => pieces.state(),
@@ -338,7 +343,7 @@ impl<M: Machine> Surveyed for Typed<M> {
             let pieces = state.pieces();
             if pieces.len() > FEW_PIECES {
                 // Members may cut equal states into different pieces.
-                return Box::new(|| on_large_stack(|| fingerprint(&merged(pieces)?)));
+                return Box::new(|| on_drop_stack(|| fingerprint(&merged(pieces)?)));
             }
             let whole = if mutant!(P03) { Ok(self.digest) } else { fingerprint(state) };
             Box::new(|| whole)

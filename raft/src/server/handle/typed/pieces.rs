@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use crate::server::env::tasks::lock;
 use crate::server::handle::Machine;
-use crate::server::handle::encoding::depth::on_large_stack;
+use crate::server::handle::encoding::depth::on_drop_stack;
 use crate::server::handle::encoding::{Format, decode, encode, encode_as, encode_checked, fingerprint};
 use crate::server::handle::survey::Board;
 
@@ -69,7 +69,7 @@ impl<M: Machine> Pieces<M> {
             tracing::warn!(target: "squall", "{why}, so this member encodes the whole state; correct `Machine::pieces` and `merge`");
             Err(why.to_owned())
         };
-        self.merge.get_or_init(|| on_large_stack(merge)).clone()
+        self.merge.get_or_init(|| on_drop_stack(merge)).clone()
     }
 
     /// Checks the pieces at its first call. Returns the format of each.

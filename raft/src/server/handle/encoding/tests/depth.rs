@@ -1,6 +1,6 @@
 //! Deep values on a small stack.
 
-use super::super::depth::{LEVELS_MAX, on_large_stack};
+use super::super::depth::{LEVELS_MAX, on_drop_stack, on_large_stack};
 use super::*;
 
 values! {
@@ -33,6 +33,7 @@ fn holds<T: Serialize + DeserializeOwned + PartialEq>(times: usize, leaf: T, wra
             is_too_deep(encode(&deeper, Vec::new()));
             is_too_deep(fingerprint(&deeper));
         });
+        on_drop_stack(|| drop(deeper));
     });
 }
 
@@ -64,4 +65,28 @@ fn endless_nesting_is_an_error() {
         // This type recurses without reading a byte.
         is_too_deep(decode::<Chain>(&[1]));
     });
+}
+
+#[test]
+fn the_end_of_a_member_maps_no_large_stack() {
+    use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+    use crate::server::handle::{Machine, Replicated};
+
+    static STACK_BYTES: AtomicUsize = AtomicUsize::new(0);
+    #[derive(Default, Serialize, Deserialize)]
+    struct Probe;
+    impl Drop for Probe {
+        fn drop(&mut self) {
+            STACK_BYTES.store(stacker::remaining_stack().unwrap(), Relaxed);
+        }
+    }
+    impl Machine for Probe {
+        type Command = ();
+        type Answer = ();
+        fn apply(&mut self, (): (), _: &crate::Applying) {}
+    }
+
+    assert!(Probe::state(&Default::default()).is_some());
+    assert!((15..=16).contains(&(STACK_BYTES.load(Relaxed) >> 20)));
 }
