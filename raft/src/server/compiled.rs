@@ -19,7 +19,7 @@ mod instances {
     use crate::applier::erased::AnyMachine;
     use crate::server::env::Env;
     use crate::server::network::Standard;
-    use crate::{ClusterClient, LogIndex, Native, Raft};
+    use crate::{ClusterClient, LogIndex, Native, Raft, Raw};
 
     type Calls<T> = fn(T) -> Boxed<'static, Option<()>>;
 
@@ -39,7 +39,7 @@ mod instances {
     async fn client<E: Env>(env: E) -> Option<()> {
         ClusterClient::statuses_at(env.clone(), "").await;
         let client = ClusterClient::connect(env, "").await.ok()?;
-        _ = client.command("").await;
+        _ = client.apply::<Raw<AnyMachine>>("".into()).await;
         _ = client.query("").await;
         _ = client.query_at_least(LogIndex(0), "").await;
         _ = client.replace("", "").await;

@@ -70,7 +70,7 @@ mod window;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::atomic::AtomicUsize;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -220,6 +220,7 @@ struct ClientState<E: Env> {
     /// The number of queries that went to one member after the other.
     turn: AtomicUsize,
     tip: Tip,
+    name_tag: OnceLock<[u8; 4]>,
 }
 
 /// A session, which is opened when it is needed, and its commands under way.
@@ -287,8 +288,14 @@ impl<E: Env> ClusterClient<E> {
             sessions: (0..sessions).map(session).collect(),
             turn: AtomicUsize::new(0),
             tip: Tip::default(),
+            name_tag: OnceLock::new(),
         };
         Self { shared: Arc::new(shared), patience: None, reading: Reading::default(), fence: None }
+    }
+
+    /// The first bytes of typed commands, if the cluster knows their state machine by a former name.
+    pub(in crate::server) fn name_tag(&self) -> &OnceLock<[u8; 4]> {
+        &self.shared.name_tag
     }
 
     /// The same client with another time limit. Each request has an answer or fails within this time. Default 10 s, or ten

@@ -11,7 +11,7 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::driver::{Launcher, OwnTap, launcher};
-use super::type_name::name_of;
+use super::type_name::{UNNAMED, name_of};
 use super::typed::Typed;
 use super::{Machine, Raft, Raw, Replicated, Role, nanos};
 use crate::applier::StateMachine;
@@ -97,6 +97,8 @@ pub(super) struct Parts {
 /// The settings that hold in any environment.
 pub(super) struct Settings {
     pub machine: String,
+    /// The [former name](super::type_name) of the state machine.
+    pub former_machine: Option<String>,
     pub name: Option<String>,
     pub listen: String,
     pub advertise: Option<String>,
@@ -165,6 +167,7 @@ impl<M: Replicated> Builder<M> {
             snapshots: None,
         };
         let settings = Settings {
+            former_machine: M::former_name().filter(|_| name == UNNAMED),
             machine: name,
             name: None,
             listen: "127.0.0.1:0".to_owned(),

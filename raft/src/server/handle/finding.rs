@@ -279,7 +279,7 @@ impl<E: Env> Search<'_, E> {
         Ok(Some(Record {
             cluster: status.cluster,
             me,
-            machine: self.settings.machine.clone(),
+            machine: status.machine.clone().unwrap_or_else(|| self.settings.machine.clone()),
             first,
             peers,
             origin,
@@ -290,14 +290,12 @@ impl<E: Env> Search<'_, E> {
 
     /// Checks that a member belongs to a cluster that this node may join.
     fn check(&self, status: &Status, address: &str) -> Result<(), Obstacle> {
-        let (cluster, machine) = (status.cluster, &self.settings.machine);
+        let cluster = status.cluster;
         let found = match (self.settings.cluster, &status.machine) {
             (Some(expected), _) if expected != cluster => {
                 format!("found a member of cluster {cluster}, expected one of cluster {expected}")
             }
-            (_, Some(other)) if other != machine => {
-                format!("found a cluster of the state machine {other}, expected one of {machine}")
-            }
+            (_, Some(other)) if let Some(foreign) = self.settings.foreign_machine(other) => format!("found a cluster of {foreign}"),
             _ => return Ok(()),
         };
         Err(refuse(format!("{address}: {found}")))

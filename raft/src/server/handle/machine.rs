@@ -21,7 +21,7 @@ use crate::server::env::Env;
 /// randomness, and not the order of a hash map. Members compare their states now and then, and their status shows a difference.
 ///
 /// A folder and a cluster keep the name of the type as serde knows it, and refuse another one. To rename the type, keep that name
-/// with `#[serde(rename = "OldName")]`.
+/// with `#[serde(rename = "OldName")]`, or with `#[serde(expecting = "struct OldName")]` if it has a flattened field.
 pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
     /// A change of the state.
     type Command: Serialize + DeserializeOwned;
@@ -123,6 +123,13 @@ pub trait Replicated: Sized + 'static {
     /// The reason why a [`Machine`] cannot read a command that it has encoded.
     #[doc(hidden)]
     fn why_unreadable(_command: &[u8]) -> Option<String> {
+        None
+    }
+
+    /// The name that a [`Machine`] with a flattened field had without it.
+    #[doc(hidden)]
+    #[must_use]
+    fn former_name() -> Option<String> {
         None
     }
 

@@ -40,6 +40,8 @@ use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
 
+use bytes::Bytes;
+
 pub use self::backup::{Backup, RestoreFailure, Restored, restore};
 #[doc(hidden)]
 pub use self::backup::{restore_into, revive_record};
@@ -49,6 +51,7 @@ pub use self::encoding::sorting::{is_hashed, sort_hashed};
 pub use self::events::{Event, Leadership, Leaderships, Observer, Overflow};
 pub use self::machine::{Machine, Raw, Replicated};
 pub use self::reading::Consistency;
+use self::typed::calls::Call;
 use self::untyped::{Inner, Untyped};
 use super::cluster::{Campaign, ClusterClient, Failure, Snapshot, Who};
 use super::env::Env;
@@ -309,8 +312,13 @@ impl<E: Env> ClusterClient<E> {
     /// As [`Raft::apply`]. A cluster of another state machine, or of an older version, refuses the command.
     pub async fn apply<M: Replicated>(&self, command: M::Command) -> Result<Done<M::Answer>, Failure> {
         let command = M::encode(command)?;
-        self.env().submits(&command);
-        let (index, answer) = self.command_at(command.clone()).await.map_err(|failure| match failure {
+        let answered = if let Some(former) = M::former_name() {
+            self.call_by_either_name(Call::Command, command.clone(), &former).await
+        } else {
+            self.env().submits(&command);
+            self.command_at(command.clone()).await
+        };
+        let (index, answer) = answered.map_err(|failure| match failure {
             Failure::Refused(Refused::Unreadable) => M::why_unreadable(&command).map_or(failure, Failure::Invalid),
             other => other,
         })?;
@@ -322,7 +330,7 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// [`Failure::Invalid`] if the state machine does not answer this command as a query, and those of [`Self::query`].
     pub async fn read<M: Replicated>(&self, query: M::Command) -> Result<M::Answer, Failure> {
-        M::decode(self.query(M::encode(query)?).await?).map_err(Failure::Invalid)
+        self.read_as::<M>(Call::Query, M::encode(query)?).await.map(|done| done.answer)
     }
 
     /// Like [`Self::read`], at the state that any member has now, which may be old. The index says how old.
@@ -330,8 +338,7 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// As [`Self::read`].
     pub async fn read_local<M: Replicated>(&self, query: M::Command) -> Result<Done<M::Answer>, Failure> {
-        let (index, answer) = self.local_query(M::encode(query)?).await?;
-        Ok(Done { answer: M::decode(answer).map_err(Failure::Invalid)?, index })
+        self.read_as::<M>(Call::LocalQuery, M::encode(query)?).await
     }
 
     /// Like [`Self::read_local`], at a state that includes the entry with an index. It waits for that entry without polling. So a
@@ -340,7 +347,14 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// As [`Self::read`] and [`Self::wait_applied`].
     pub async fn read_at_least<M: Replicated>(&self, index: LogIndex, query: M::Command) -> Result<Done<M::Answer>, Failure> {
-        let (index, answer) = self.query_at_least(index, M::encode(query)?).await?;
+        self.read_as::<M>(Call::QueryAtLeast(index), M::encode(query)?).await
+    }
+
+    async fn read_as<M: Replicated>(&self, call: Call, query: Bytes) -> Result<Done<M::Answer>, Failure> {
+        let (index, answer) = match M::former_name() {
+            Some(former) => self.call_by_either_name(call, query, &former).await?,
+            None => self.call_once(call, query).await?,
+        };
         Ok(Done { answer: M::decode(answer).map_err(Failure::Invalid)?, index })
     }
 }

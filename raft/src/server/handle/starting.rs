@@ -167,6 +167,19 @@ impl Settings {
         (self.may_found || mutant!(F10)) && self.role == Role::Voter
     }
 
+    /// Describes the state machine of a folder or a cluster, unless it is this node's.
+    pub(super) fn foreign_machine(&self, found: &str) -> Option<String> {
+        let advice = match &self.former_machine {
+            _ if found == self.machine => return None,
+            Some(former) if found == former => return None,
+            Some(former) => format!(
+                " or {former}; if this is the same type with a flattened field, add `#[serde(expecting = \"struct {found}\")]`"
+            ),
+            None => String::new(),
+        };
+        Some(format!("the state machine {found}, expected one of {}{advice}", self.machine))
+    }
+
     /// Finds the mistakes that need no folder and no network.
     fn check(&self) -> Result<(), BuildError> {
         let listen = self.listen.strip_suffix(":0").map_or_else(|| self.listen.clone(), |host| format!("{host}:1"));
@@ -252,9 +265,7 @@ impl Settings {
                     record.cluster
                 )
             }
-            _ if record.machine != self.machine => {
-                format!("the state machine {}, expected one of {}", record.machine, self.machine)
-            }
+            _ if let Some(foreign) = self.foreign_machine(&record.machine) => foreign,
             _ => return Ok(Some(record)),
         };
         Err(BuildError::Contradiction(format!("{folder}: found the folder of {found}")))
@@ -368,6 +379,9 @@ fn start<E: Env>(
                 && (raft.snapshots.entries, raft.snapshots.bytes) == SNAPSHOT_AFTER,
             ..Profile::default()
         };
+        if let Some(board) = hooks.board.as_ref().filter(|_| record.machine != settings.machine) {
+            board.use_name(&record.machine);
+        }
         let (peers, scale) = (record.peers.clone(), Scale::of(&raft.timing));
         let server = launcher(Launch { env: env.clone(), raft, boot, peers, limits, listener, profile, hub: Arc::clone(&hub) });
         let shared = server.node();
@@ -389,6 +403,9 @@ fn start<E: Env>(
             address,
             scale,
         });
+        if let Some(board) = inner.hooks.board.as_ref().filter(|_| record.machine != settings.machine) {
+            inner.client.name_tag().get_or_init(|| board.name_tag());
+        }
         if !inner.has_joined() {
             record.peers.iter().for_each(|(node, address)| inner.client.know(*node, address));
         }

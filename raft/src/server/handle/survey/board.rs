@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 use super::Level;
 use crate::server::env::tasks::lock;
 use crate::server::handle::encoding::Format;
-use crate::server::handle::typed::layout::no_answer;
+use crate::server::handle::typed::layout::{NameTag, no_answer, tag_of};
 use crate::server::requests::gate::{Check, Gate, Passage};
 use crate::status::{Gossip, Status};
 use crate::types::{LocalTime, LogIndex, NodeId};
@@ -37,6 +37,8 @@ pub trait Surveyed {
 pub struct Board {
     /// The level that this member reads.
     pub(super) own: Level,
+    /// The name by which the cluster knows the state machine. A member with an older type would halt at another one.
+    name_tag: AtomicU32,
     level_of: fn(&[u8]) -> Option<Level>,
     to_first_format: fn(&mut Bytes),
     /// The highest level of any command or snapshot that this member has read. Every member needs it, so it is always allowed.
@@ -83,12 +85,14 @@ impl Drop for Encoding<'_> {
 
 impl Board {
     pub(in crate::server::handle) fn new(
+        name: &str,
         version: u32,
         level_of: fn(&[u8]) -> Option<Level>,
         to_first_format: fn(&mut Bytes),
     ) -> Self {
         Self {
             own: Level::new(version, true),
+            name_tag: u32::from_le_bytes(tag_of(name)).into(),
             level_of,
             to_first_format,
             used: (version.min(Level::FIRST.version).into(), false.into()),
@@ -98,6 +102,14 @@ impl Board {
             hurry: Notify::new(),
             clock: OnceLock::new(),
         }
+    }
+
+    pub(in crate::server::handle) fn name_tag(&self) -> NameTag {
+        self.name_tag.load(Relaxed).to_le_bytes()
+    }
+
+    pub(in crate::server::handle) fn use_name(&self, name: &str) {
+        self.name_tag.store(u32::from_le_bytes(tag_of(name)), Relaxed);
     }
 
     pub(super) fn used(&self) -> Level {
@@ -178,7 +190,8 @@ impl Board {
 
 impl Gate for Board {
     fn for_command(&self, command: &[u8]) -> Passage {
-        let Some(needed) = (self.level_of)(command) else { return Passage::Unreadable };
+        let has_name = command.starts_with(&self.name_tag());
+        let Some(needed) = (self.level_of)(command).filter(|_| has_name) else { return Passage::Unreadable };
         if self.used().covers(needed) || mutant!(U04) {
             return Passage::Open;
         }

@@ -17,18 +17,35 @@ use crate::server::handle::Machine;
 use crate::server::handle::encoding::skipped::skipped_field;
 use crate::server::handle::encoding::{Format, decode, decode_strictly, encode, encode_as, encoded_len};
 use crate::server::handle::survey::Level;
-use crate::server::handle::type_name::name_of;
+use crate::server::handle::type_name::{former_name_of, name_of};
 
 /// The beginning of a command or a snapshot.
 pub fn stamp(name: &str, version: u32) -> Vec<u8> {
-    [crc32c(name.as_bytes()).to_le_bytes(), version.to_le_bytes()].concat()
+    [tag_of(name), version.to_le_bytes()].concat()
+}
+
+/// The bytes that stand for the name of a state machine.
+pub type NameTag = [u8; 4];
+
+pub fn tag_of(name: &str) -> NameTag {
+    crc32c(name.as_bytes()).to_le_bytes()
+}
+
+/// The same command or snapshot under another name.
+pub fn retagged(bytes: &[u8], tag: NameTag) -> Bytes {
+    [&tag, bytes.get(tag.len()..).unwrap_or_default()].concat().into()
+}
+
+/// Returns whether an answer refuses a query for its name. Released members use the same words.
+pub fn refuses_name(answer: &[u8]) -> bool {
+    answer.starts_with(b"\x01found a command of another state machine")
 }
 
 /// Checks that beginning, and returns the version and the rest.
 pub(super) fn open<'a, M: Machine>(bytes: &'a [u8], what: &str) -> Result<(u32, &'a [u8]), String> {
     let name = name_of::<M>();
-    let rest = bytes.strip_prefix(&crc32c(name.as_bytes()).to_le_bytes()).and_then(<[u8]>::split_first_chunk);
-    match rest.map(|(version, rest)| (u32::from_le_bytes(*version), rest)) {
+    let rest = bytes.strip_prefix(&tag_of(name)).or_else(|| bytes.strip_prefix(&tag_of(&former_name_of::<M>()?)));
+    match rest.and_then(<[u8]>::split_first_chunk).map(|(version, rest)| (u32::from_le_bytes(*version), rest)) {
         None => Err(format!("found a {what} of another state machine, expected one of {name}")),
         Some((version, _)) if version > M::VERSION => {
             Err(format!("found a {what} of version {version} of {name}, expected at most {}", M::VERSION))

@@ -6,6 +6,7 @@
 //!
 //! Read next: `layout` for the bytes, `pieces` for the check of pieces.
 
+pub(super) mod calls;
 pub(super) mod layout;
 mod pieces;
 
@@ -14,13 +15,13 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 
-use self::layout::{Decoded, admit_command, answer, no_answer, open, read_answer, read_command, stamp, to_first_format};
+use self::layout::{Decoded, admit_command, answer, no_answer, open, read_answer, read_command, retagged, stamp, to_first_format};
 use self::pieces::{Pieces, Trust, merged};
 use super::encoding::depth::on_drop_stack;
 use super::encoding::rescue::decode_state;
 use super::encoding::{Format, encode, encode_checked, fingerprint};
 use super::survey::{Board, Level, Sample, Surveyed};
-use super::type_name::name_of;
+use super::type_name::{former_name_of, name_of};
 use super::{Machine, Raft, Replicated};
 use crate::applier::snapshot::{PART_BYTES, Part, RestoreError};
 use crate::applier::{Applying, Epoch, StateMachine};
@@ -58,6 +59,10 @@ impl<M: Machine> Replicated for M {
     #[inline(never)]
     fn why_unreadable(command: &[u8]) -> Option<String> {
         admit_command::<M>(command).err()
+    }
+
+    fn former_name() -> Option<String> {
+        former_name_of::<M>()
     }
 
     fn command(bytes: &[u8]) -> Option<M::Command> {
@@ -146,7 +151,7 @@ impl<M: Machine> Default for Typed<M> {
     #[inline(never)]
     fn default() -> Self {
         let level_of = |command: &[u8]| admit_command::<M>(command).ok();
-        let board = Arc::new(Board::new(M::VERSION, level_of, to_first_format::<M>));
+        let board = Arc::new(Board::new(Self::name(), M::VERSION, level_of, to_first_format::<M>));
         Self::sharing(Arc::new(Shared { board, trust: Arc::default(), failure: OnceLock::new(), replaced: Mutex::default() }))
     }
 }
@@ -257,7 +262,9 @@ impl<M: Machine> StateMachine for Typed<M> {
     }
 
     fn after_restore(&self, epoch: &Epoch) -> Option<Bytes> {
-        <M as Replicated>::encode(M::after_restore(epoch)?).map_err(|why| self.fail(format!("after a restore: {why}"))).ok()
+        let command = <M as Replicated>::encode(M::after_restore(epoch)?);
+        let command = command.map_err(|why| self.fail(format!("after a restore: {why}"))).ok()?;
+        Some(retagged(&command, self.shared.board.name_tag()))
     }
 
     fn digest(&self) -> u64 {
@@ -292,7 +299,7 @@ impl<M: Machine> StateMachine for Typed<M> {
         let cursor = |offset: usize| Some(Bytes::copy_from_slice(&offset.to_le_bytes()));
         let Some(from) = from else {
             let form: &[u8] = if self.pieces.is_some() { &[1] } else { &[] };
-            let bytes = [&stamp(Self::name(), M::VERSION)[..], &self.digest.to_le_bytes(), form].concat().into();
+            let bytes = [&self.shared.board.name_tag()[..], &M::VERSION.to_le_bytes(), &self.digest.to_le_bytes(), form].concat().into();
             return Some(Part { bytes, next: cursor(0) });
         };
         let offset = usize::from_le_bytes(from.try_into().ok()?);
