@@ -192,6 +192,7 @@ pub fn main(system: &str) -> ExitCode {
         "shapes" => SHAPES.into_iter().fold(Storm::new(), mark).example(Address("me@here".to_owned())).main(),
         "no-example" => Storm::<Last>::new().main(),
         "store" => Storm::<Store>::new().main(),
+        "maps" => Storm::<crate::maps::Queues>::new().main(),
         other => panic!("no system {other}"),
     }
 }

@@ -4,6 +4,7 @@ mod any_protocol;
 mod applications;
 mod drawing;
 mod jobs;
+mod maps;
 mod protocols;
 mod raw_node;
 mod systems;
@@ -386,6 +387,7 @@ fn main() -> ExitCode {
         drawing::types_that_serde_does_not_describe_are_drawn,
         drawing::plain_bugs_are_found,
         drawing::the_order_of_a_hash_map_counts_only_if_it_decides,
+        maps::ordered_maps_keep_their_order_and_hashed_ones_repeat,
         a_sound_state_machine_passes_under_faults,
         mistakes_in_the_code_are_named_as_the_users,
         an_endless_loop_is_named_as_the_users,

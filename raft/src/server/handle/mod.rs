@@ -47,7 +47,7 @@ pub use self::backup::{Backup, RestoreFailure, Restored, restore};
 pub use self::backup::{restore_into, revive_record};
 pub use self::builder::{BuildError, Builder};
 #[doc(hidden)]
-pub use self::encoding::sorting::{is_hashed, sort_hashed};
+pub use self::encoding::sorting::{MapOrder, is_hashed, rust_name, sort_hashed};
 pub use self::events::{Event, Leadership, Leaderships, Observer, Overflow};
 pub use self::machine::{Machine, Raw, Replicated};
 pub use self::reading::Consistency;

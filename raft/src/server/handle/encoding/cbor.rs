@@ -174,6 +174,10 @@ impl Sink for Writer {
         }
     }
 
+    fn keep_order(open: &mut Open) {
+        open.bounds = None;
+    }
+
     #[inline]
     fn close(&mut self, Open { indefinite, bounds }: Open) {
         if let Some(bounds) = bounds {

@@ -15,9 +15,16 @@ pub fn sort_hashed() {
 
 /// Returns whether a collection or an iterator has a random order. Serde shows a set as it shows a `Vec`, so only the name tells.
 #[must_use]
-#[expect(clippy::disallowed_methods, reason = "a test fails if a compiler has other names")]
 pub fn is_hashed<I>() -> bool {
-    names_hashed(std::any::type_name::<I>())
+    names_hashed(rust_name::<I>())
+}
+
+/// The compiler's name of a type.
+#[must_use]
+#[inline(always)]
+#[expect(clippy::disallowed_methods, reason = "a test fails if a compiler has other names")]
+pub fn rust_name<T: ?Sized>() -> &'static str {
+    std::any::type_name::<T>()
 }
 
 fn names_hashed(name: &str) -> bool {
@@ -29,10 +36,43 @@ pub(super) fn of<I>() -> Order {
     if SORTS.load(Ordering::Relaxed) && is_hashed::<I>() { Order::Sorted } else { Order::Any }
 }
 
-/// Serde hides the type of a map that is flattened, or that shares its entries with a tag.
+/// The order of a map that is written entry by entry, if this process sorts.
 #[inline]
-pub(super) fn of_unknown_map() -> Order {
-    if SORTS.load(Ordering::Relaxed) { Order::Sorted } else { Order::Any }
+pub(super) fn of_entries(owner: &str, len: Option<usize>) -> Option<MapOrder> {
+    SORTS.load(Ordering::Relaxed).then(|| MapOrder::new(owner, len))
+}
+
+/// Finds out whether a map that is written entry by entry may have a random order. Any other one must keep its order.
+#[derive(Clone, Copy, Debug)]
+pub struct MapOrder {
+    /// True if serde may have merged a collection into this map: by `flatten`, or after an internal tag.
+    is_merged: bool,
+    may_be_hashed: bool,
+}
+
+impl MapOrder {
+    /// Begins a map of a value whose type has the name `owner`.
+    #[must_use]
+    pub fn new(owner: &str, len: Option<usize>) -> Self {
+        let is_wrapper = |path: &str| ["alloc::", "core::", "std::sync::"].iter().any(|start| path.starts_with(start));
+        let path = owner.split(['<', '>']).map(|path| path.trim_start_matches('&')).find(|path| !is_wrapper(path)).unwrap_or_default();
+        let may_be_hashed = ["::HashMap", "::GenericHashMap", "::DashMap"].iter().any(|name| path.ends_with(name));
+        Self { is_merged: len.is_none(), may_be_hashed }
+    }
+
+    /// Notes the name of a key's type. A tag is a `str`.
+    ///
+    /// Serde hides the type of a merged collection. But one that uses `collect_map`, as a `HashMap` does, has references as keys.
+    pub fn note_key(&mut self, key: &str) {
+        self.is_merged |= key == "str";
+        self.may_be_hashed |= self.is_merged && (key.starts_with('&') || key.starts_with("serde_with::"));
+    }
+
+    /// Returns whether the entries must be sorted.
+    #[must_use]
+    pub const fn may_be_hashed(self) -> bool {
+        self.may_be_hashed
+    }
 }
 
 /// Sorts the entries between these offsets, which end with the bytes.

@@ -8,7 +8,8 @@ use serde::ser::{self, Serialize, Serializer};
 
 use super::cbor::{self, ARRAY, BYTES, MAP, NEGATIVE, POSITIVE, SIMPLE, TAG, TEXT};
 use super::depth::{Depth, Level, with_enough_stack};
-use super::{Error, Format, sorting};
+use super::sorting::{self, MapOrder, rust_name};
+use super::{Error, Format};
 
 /// The ways to write a value.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -63,6 +64,8 @@ pub(super) trait Sink {
     fn open(&mut self, major: u8, len: Option<usize>, order: Order) -> Self::Open;
     /// Follows each element, and each key with its value.
     fn end_entry(&mut self, open: &mut Self::Open);
+    /// Takes back an [`Order::Sorted`].
+    fn keep_order(_open: &mut Self::Open) {}
     fn close(&mut self, open: Self::Open);
 }
 
@@ -71,7 +74,8 @@ pub(super) fn walk<T: Serialize, S: Sink>(value: &T, style: Style, sink: &mut S)
     with_enough_stack(|depth| {
         sink.restart(style);
         let doubt = Cell::new(if depth.is_deep() { Doubt::MayFail } else { Doubt::None });
-        let mut walker = Walker { sink, depth, style, doubt, fragile: 0, somes: 0, unsigned: POSITIVE, wrote_string: false };
+        let owner = rust_name::<T>();
+        let mut walker = Walker { sink, depth, style, doubt, owner, fragile: 0, somes: 0, unsigned: POSITIVE, wrote_string: false };
         value.serialize(&mut walker)?;
         Ok(Seen { doubt: walker.doubt.get(), fragile: walker.fragile })
     })
@@ -82,6 +86,8 @@ struct Walker<'a, S> {
     depth: &'a mut Depth,
     style: Style,
     doubt: Cell<Doubt>,
+    /// The type of the value that began last.
+    owner: &'static str,
     fragile: u64,
     /// The number of `Some` directly around the next item.
     somes: u64,
@@ -150,7 +156,7 @@ impl<'a, S: Sink> Walker<'a, S> {
 
     fn open(&mut self, major: u8, len: Option<usize>, order: Order) -> Result<Entries<'_, 'a, S>, Error> {
         self.enter()?;
-        Ok(Entries { open: Some(self.sink.open(major, len, order)), walker: self, in_variant: false, indefinite: len.is_none() })
+        Ok(Entries { open: Some(self.sink.open(major, len, order)), walker: self, in_variant: false, indefinite: len.is_none(), order: None })
     }
 }
 
@@ -255,6 +261,7 @@ impl<'w, 'a, S: Sink> Serializer for &'w mut Walker<'a, S> {
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(self, _: &str, value: &T) -> Done {
         self.depth.enter(Level::Wrapper)?;
+        self.owner = rust_name::<T>();
         let done = value.serialize(&mut *self);
         self.depth.leave(Level::Wrapper);
         done
@@ -273,6 +280,7 @@ impl<'w, 'a, S: Sink> Serializer for &'w mut Walker<'a, S> {
         } else {
             self.enter_variant(variant)?;
         }
+        self.owner = rust_name::<T>();
         let done = value.serialize(&mut *self);
         self.depth.leave(Level::Container);
         done
@@ -294,14 +302,15 @@ impl<'w, 'a, S: Sink> Serializer for &'w mut Walker<'a, S> {
         if (name, variant) == (cbor::TAG_ENUM, cbor::TAGGED) {
             self.enter()?;
             self.unsigned = TAG;
-            return Ok(Entries { walker: self, open: None, in_variant: false, indefinite: false });
+            return Ok(Entries { walker: self, open: None, in_variant: false, indefinite: false, order: None });
         }
         self.enter_variant(variant)?;
         Ok(Entries { in_variant: true, ..self.serialize_tuple(len)? })
     }
 
     fn serialize_map(self, len: Option<usize>) -> Result<Self::SerializeMap, Error> {
-        self.open(MAP, len, sorting::of_unknown_map())
+        let order = sorting::of_entries(self.owner, len);
+        Ok(Entries { order, ..self.open(MAP, len, if order.is_some() { Order::Sorted } else { Order::Any })? })
     }
 
     fn collect_seq<I: IntoIterator<Item: Serialize>>(self, items: I) -> Done {
@@ -341,6 +350,8 @@ struct Entries<'w, 'a, S: Sink> {
     open: Option<S::Open>,
     in_variant: bool,
     indefinite: bool,
+    /// Set in a map whose keys decide whether it is sorted.
+    order: Option<MapOrder>,
 }
 
 /// Implements one of serde's traits for containers. They differ in the method that ends an entry.
@@ -354,6 +365,7 @@ macro_rules! entries {
 
             fn $method<T: Serialize + ?Sized>(&mut self, $($field: &'static str,)? value: &T) -> Done {
                 $(self.walker.sink.string(TEXT, $field.as_bytes());)?
+                self.walker.owner = rust_name::<T>();
                 value.serialize(&mut *self.walker)?;
                 if let Some(open) = &mut self.open {
                     self.walker.sink.end_entry(open);
@@ -362,7 +374,10 @@ macro_rules! entries {
             }
 
             fn end(self) -> Done {
-                if let Some(open) = self.open {
+                if let Some(mut open) = self.open {
+                    if self.order.is_some_and(|order| !order.may_be_hashed()) {
+                        S::keep_order(&mut open);
+                    }
                     self.walker.sink.close(open);
                 }
                 self.walker.depth.leave(Level::Container);
@@ -385,7 +400,10 @@ entries!(
     SerializeMap,
     serialize_value(),
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Done {
-        self.walker.wrote_string = false;
+        (self.walker.wrote_string, self.walker.owner) = (false, rust_name::<T>());
+        if let Some(order) = &mut self.order {
+            order.note_key(self.walker.owner);
+        }
         key.serialize(&mut *self.walker)?;
         // A struct with a flattened map has no length. Its keys are read as field names, which the first format limits to strings.
         if self.indefinite && !self.walker.wrote_string {

@@ -2,18 +2,19 @@
 
 use serde::de::value::Error;
 use serde::ser::{self, Serialize, SerializeMap as _, SerializeSeq as _};
-use squall_raft::server::handle::is_hashed;
+use squall_raft::server::handle::{MapOrder, is_hashed, rust_name};
 
 use super::{Form, Value, spelled};
 
 impl Value {
     /// The tree of a value. A part that refuses to be serialized becomes the text of its error.
     pub fn of<T: Serialize + ?Sized>(value: &T) -> Self {
-        value.serialize(Writer).unwrap_or_else(|why| Self::Text(why.to_string()))
+        value.serialize(Writer(rust_name::<T>())).unwrap_or_else(|why| Self::Text(why.to_string()))
     }
 }
 
-struct Writer;
+/// It has the name of the value's type.
+struct Writer(&'static str);
 
 type Written = Result<Value, Error>;
 
@@ -99,9 +100,8 @@ impl ser::Serializer for Writer {
         Ok(Open { name: spelled(variant), ..Open::new(Form::Tuple) })
     }
 
-    /// A map of an unknown type is sorted, as the engine's encoder does it.
-    fn serialize_map(self, _: Option<usize>) -> Result<Open, Error> {
-        Ok(Open { sorts: true, ..Open::new(Form::Map) })
+    fn serialize_map(self, len: Option<usize>) -> Result<Open, Error> {
+        Ok(Open { order: Some(MapOrder::new(self.0, len)), ..Open::new(Form::Map) })
     }
 
     fn serialize_struct(self, _: &str, _: usize) -> Result<Open, Error> {
@@ -133,11 +133,13 @@ struct Open {
     /// The number of items at the front that are a struct's fields in a map. They keep their order.
     fields: usize,
     sorts: bool,
+    /// Set in a map whose keys decide whether it is sorted.
+    order: Option<MapOrder>,
 }
 
 impl Open {
     const fn new(form: Form) -> Self {
-        Self { name: String::new(), form, items: Vec::new(), fields: 0, sorts: false }
+        Self { name: String::new(), form, items: Vec::new(), fields: 0, sorts: false, order: None }
     }
 
     fn push(&mut self, item: Value, is_name: bool) {
@@ -148,7 +150,7 @@ impl Open {
     }
 
     fn close(mut self) -> Value {
-        if self.sorts {
+        if self.sorts || self.order.is_some_and(MapOrder::may_be_hashed) {
             let rest = self.items.split_off(self.fields);
             let mut entries = Vec::from_iter(rest.chunks(self.form.width()));
             let digits = |entry: &[Value]| if let Value::Number(digits, _) = &entry[0] { digits.len() } else { 0 };
@@ -160,9 +162,8 @@ impl Open {
 }
 
 /// Serde writes tags and the names of flattened fields as `str`. No owned value has that type.
-#[expect(clippy::disallowed_methods, reason = "the name of a primitive")]
 fn is_name<T: ?Sized>() -> bool {
-    std::any::type_name::<T>() == "str"
+    rust_name::<T>() == "str"
 }
 
 /// Implements one of serde's traits for groups.
@@ -197,6 +198,9 @@ group!(
     SerializeMap,
     serialize_value(),
     fn serialize_key<T: Serialize + ?Sized>(&mut self, key: &T) -> Result<(), Error> {
+        if let Some(order) = &mut self.order {
+            order.note_key(rust_name::<T>());
+        }
         if is_name::<T>() && self.fields == self.items.len() {
             self.fields += 2;
         }
