@@ -91,6 +91,9 @@ pub use server::{
     cluster::{Failure, Snapshot, Who},
     handle::{BuildError, Builder, Consistency, Done, Event, Leadership, Machine, Overflow, Raft, Raw},
 };
+#[cfg(all(feature = "driver", unix))]
+#[doc(hidden)]
+pub use server::handle::encoding::stored as value_encoding;
 pub use status::Status;
 pub use types::{ClusterId, LogIndex, NodeId, Term};
 

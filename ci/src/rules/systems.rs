@@ -7,7 +7,7 @@ use crate::tokens::{Token, tokens};
 use crate::tree::{File, is_in_simulator};
 
 /// The modules of `squall-raft` with the vocabulary that all systems share.
-const SHARED: &[&str] = &["process", "types", "hash_encoding", "digest", "shared"];
+const SHARED: &[&str] = &["process", "types", "hash_encoding", "value_encoding", "digest", "shared"];
 
 /// Shared names in other modules. Released signatures of the simulator have them.
 const SHARED_NAMES: &[&str] = &["RoleKind", "Configuration", "ConfigurationError", "ConfigError", "Mutant"];

@@ -6,6 +6,7 @@
 
 mod commit_log;
 mod objects;
+mod values;
 
 use std::time::Duration;
 

@@ -13,7 +13,7 @@ mod backup_source;
 mod builder;
 mod census;
 mod driver;
-mod encoding;
+pub(crate) mod encoding;
 mod epoch;
 mod events;
 mod finding;

@@ -15,6 +15,7 @@ use bytes::Bytes;
 use squall_raft::observation::RoleKind;
 use squall_raft::process::{Boot, RequestId};
 use squall_raft::types::LocalTime;
+use squall_raft::value_encoding::decode;
 
 use super::raft::reports::Fact;
 use super::requests::OwnRequest;
@@ -285,5 +286,5 @@ impl<P: Protocol> Running for P {
 }
 
 fn record<P: Protocol>(bytes: &[u8]) -> P::Record {
-    ciborium::from_reader(bytes).unwrap_or_else(|error| panic!("a record cannot be read back from CBOR: {error}"))
+    decode(bytes).unwrap_or_else(|error| panic!("a record cannot be read back from CBOR: {error}"))
 }

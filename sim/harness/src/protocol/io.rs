@@ -6,6 +6,7 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 use squall_raft::observation::RoleKind;
+use squall_raft::value_encoding::encode;
 
 use super::erased::{Context, Letter, Reply, Report, Value, Wish};
 use super::{Answer, Id, Protocol, Reports, Serves};
@@ -123,8 +124,7 @@ impl<'a, P: Protocol> Io<'a, P> {
     /// # Panics
     /// If serde cannot write it.
     pub fn write(&mut self, record: &P::Record) {
-        let mut bytes = Vec::with_capacity(128);
-        ciborium::into_writer(record, &mut bytes).unwrap_or_else(|error| panic!("a record cannot be written as CBOR: {error}"));
+        let bytes = encode(record).unwrap_or_else(|error| panic!("a record cannot be written as CBOR: {error}"));
         self.context.wishes.push(Wish::Write(bytes.into()));
     }
 

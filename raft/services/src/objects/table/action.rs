@@ -3,8 +3,9 @@
 //! Not here: the transaction that carries it out ([`super::commit`]).
 
 use bytes::Bytes;
+use squall_raft::value_encoding::encode_checked;
 
-use super::layout::{decode, encode, entry_key, id_of, index_prefix, join, object_key, split};
+use super::layout::{entry_key, id_of, index_prefix, join, object_key, split};
 use super::{Object, fields, versioned};
 use crate::mutants;
 use crate::objects::error::Error;
@@ -62,8 +63,7 @@ impl Action {
     pub fn writing<T: Object>(object: &T, expects: Expects) -> Result<Self, Error> {
         let action = Self::removing::<T>(&object.id(), expects).with_entries(object);
         // An object that its own type cannot read would fail each `list`.
-        let bytes = encode(object).and_then(|bytes| decode::<T>(&bytes).map(|_| bytes));
-        Ok(Self { object: Some(bytes.map_err(|why| action.misfit(why))?), ..action })
+        Ok(Self { object: Some(encode_checked(object).map_err(|why| action.misfit(why))?), ..action })
     }
 
     /// Gives an object the entries of its type, if it has others. Its bytes stay, and so do the entries of a newer type's indexes.

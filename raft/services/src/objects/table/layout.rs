@@ -8,10 +8,10 @@
 //!
 //! An object's *list* has the keys of its entries, so they are removed with it even if the type's indexes have changed since. For an
 //! index without a value, it has the prefix `table \0 TABLE \0 INDEX \0`. So the list names each index that the writer knew.
+//! The object has the encoding of commands and states. Members read only the list.
 
 use bytes::Bytes;
-use serde::Serialize;
-use serde::de::DeserializeOwned;
+use squall_raft::value_encoding::{Format, encode_as};
 
 /// The first byte of a pair in CBOR.
 const PAIR: u8 = 0x82;
@@ -45,24 +45,12 @@ pub(super) fn split(value: &[u8]) -> Result<(Vec<Bytes>, &[u8]), String> {
 }
 
 pub(super) fn join(list: &[Bytes], object: &[u8]) -> Result<Bytes, String> {
-    Ok([&[PAIR], &encode(&list)?[..], object].concat().into())
+    Ok([&[PAIR], &encode_as(Format::First, &list)?[..], object].concat().into())
 }
 
 /// Returns whether a value is an object whose writer did not know the index with this prefix.
 pub(super) fn lacks(value: &[u8], index: &[u8]) -> bool {
     split(value).is_ok_and(|(list, _)| !list.iter().any(|key| key.starts_with(index)))
-}
-
-pub(super) fn encode(object: &impl Serialize) -> Result<Vec<u8>, String> {
-    let mut bytes = Vec::new();
-    ciborium::into_writer(object, &mut bytes).map(|()| bytes).map_err(|error| match error {
-        ciborium::ser::Error::Value(why) => why,
-        ciborium::ser::Error::Io(why) => why.to_string(),
-    })
-}
-
-pub(super) fn decode<T: DeserializeOwned>(object: &[u8]) -> Result<T, String> {
-    ciborium::from_reader(object).map_err(why_undecodable)
 }
 
 fn why_undecodable(error: ciborium::de::Error<std::io::Error>) -> String {

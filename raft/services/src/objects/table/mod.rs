@@ -20,11 +20,12 @@ use futures_core::Stream;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use squall_raft::server::env::Env;
+use squall_raft::value_encoding::decode;
 use squall_raft::server::network::Standard;
 
 pub use self::commit::Commit;
 pub(super) use self::coverage::Coverage;
-use self::layout::{decode, entry_key, id_of, object_key, split};
+use self::layout::{entry_key, id_of, object_key, split};
 pub(super) use self::unindexed::Scans;
 pub use self::view::View;
 use super::error::Error;

@@ -3,7 +3,7 @@
 mod indexes;
 mod keys;
 mod leases;
-mod setup;
+pub mod setup;
 mod state;
 mod tables;
 mod watches;

@@ -44,6 +44,8 @@ pub(super) const FLOAT_32: u8 = 0xfa;
 pub(super) const FLOAT_64: u8 = 0xfb;
 /// This byte is malformed in CBOR, so readers of the first format refuse it for every type.
 pub(super) const SECOND: u8 = 0xfc;
+/// Marks a field of the first format in a [stored](super::stored) value of the second one.
+pub(super) const FIRST: u8 = 0xfd;
 pub(super) const BREAK: u8 = 0xff;
 
 // The enum and the variants by which ciborium's own types show a tag to serde.

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use half::f16;
 use serde::de::{Error as _, Unexpected};
 
-use super::{Error, cbor};
+use super::{Error, Format, cbor};
 
 /// The beginning of an item. Without a length, the item ends with a break.
 #[derive(Clone, Copy, PartialEq)]
@@ -79,6 +79,17 @@ impl<'de> Input<'de> {
     /// Reads a break, if one is next.
     pub(super) fn ends(&mut self) -> bool {
         self.0.strip_prefix(&[cbor::BREAK]).map(|rest| self.0 = rest).is_some()
+    }
+
+    /// Reads the marker of a format, if one is next.
+    pub(super) fn marker(&mut self) -> Option<Format> {
+        let (format, rest) = match self.0 {
+            [cbor::FIRST, rest @ ..] => (Format::First, rest),
+            [cbor::SECOND, rest @ ..] => (Format::Second, rest),
+            _ => return None,
+        };
+        self.0 = rest;
+        Some(format)
     }
 
     pub(super) fn peek(mut self) -> Result<Head, Error> {

@@ -4,7 +4,7 @@
 //! That depends on the type's `Deserialize`, which the writer cannot see. So a doubtful value is decoded on trial.
 //!
 //! Not here: whether the readers know a format. Read next: `cbor` for the bytes, then `walk`, `read`, `hash`, `depth`,
-//! `skipped` and `rescue`.
+//! `skipped` and `rescue`. Other crates use `stored`.
 
 mod cbor;
 pub(super) mod depth;
@@ -14,6 +14,7 @@ mod read;
 pub(super) mod rescue;
 pub(super) mod skipped;
 pub(super) mod sorting;
+pub mod stored;
 #[cfg(test)]
 mod tests;
 mod walk;
@@ -30,7 +31,7 @@ use walk::{Doubt, Style};
 
 /// The formats of a value, the oldest first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Format {
+pub enum Format {
     /// CBOR as ciborium 0.2.2 writes it.
     First,
     /// A marker, then CBOR that also keeps `()` and `Some(None)`, with types in their human-readable form.

@@ -17,6 +17,8 @@ pub(super) enum Limits {
     Own,
     /// Those of the oldest release that knows the value's format.
     Oldest,
+    /// Our own, for a [stored](super::stored) value. Its fields may have markers. Bytes may follow it, as ciborium allowed.
+    Stored,
     /// Our own, with the guesses of a [rescue](super::rescue).
     Guessing(&'static [Guess]),
 }
@@ -29,17 +31,18 @@ pub(super) fn read<T: DeserializeOwned, R>(bytes: &[u8], limits: Limits, then: i
     let second = Format::of(bytes) == Format::Second;
     let (input, limited) = (Input(&bytes[usize::from(second)..]), matches!(limits, Limits::Oldest) && !second);
     let guesses = if let Limits::Guessing(guesses) = limits { guesses } else { &[] };
+    let is_stored = matches!(limits, Limits::Stored);
     with_enough_stack(|depth| {
-        let mut reader = Reader { input, depth, second, limited, guesses, hints_left: bytes.len() };
+        let mut reader = Reader { input, depth, second, limited, is_stored, guesses, hints_left: bytes.len() };
         let value = T::deserialize(&mut reader)?;
-        if reader.input.0.is_empty() { Ok(then(value)) } else { Err(malformed()) }
+        if reader.input.0.is_empty() || is_stored { Ok(then(value)) } else { Err(malformed()) }
     })
 }
 
 /// Decodes a shallow value of the first format at the beginning of some bytes.
 pub(super) fn read_first<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let (input, depth) = (Input(bytes), &mut Depth::default());
-    T::deserialize(&mut Reader { input, depth, second: false, limited: false, guesses: &[], hints_left: 0 }).ok()
+    T::deserialize(&mut Reader { input, depth, second: false, limited: false, is_stored: false, guesses: &[], hints_left: 0 }).ok()
 }
 
 struct Reader<'de> {
@@ -48,6 +51,7 @@ struct Reader<'de> {
     second: bool,
     /// True if the limits of ciborium apply.
     limited: bool,
+    is_stored: bool,
     guesses: &'static [Guess],
     /// Types allocate by size hints. Each entry takes a byte, so all honest hints together are at most the length of the input.
     hints_left: usize,
@@ -60,6 +64,16 @@ impl<'de> Reader<'de> {
             return Err(beyond_oldest(OLDEST_LEVELS_MAX, "levels"));
         }
         self.depth.enter(Level::Container)
+    }
+
+    /// Switches to the format of a field that has its own. Returns the earlier value of `second`.
+    #[inline]
+    fn begin_field(&mut self) -> bool {
+        let outer = self.second;
+        if self.is_stored && let Some(format) = self.input.marker() {
+            self.second = format == Format::Second;
+        }
+        outer
     }
 
     /// Checks the length of text or bytes that a type wants to borrow.
@@ -384,7 +398,10 @@ impl<'de> de::MapAccess<'de> for Entries<'_, 'de> {
     }
 
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, Error> {
-        seed.deserialize(&mut *self.reader)
+        let outer = self.reader.begin_field();
+        let value = seed.deserialize(&mut *self.reader);
+        self.reader.second = outer;
+        value
     }
 
     fn size_hint(&self) -> Option<usize> {
