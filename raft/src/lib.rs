@@ -84,6 +84,9 @@ pub use config::Config;
 pub use membership::Configuration;
 pub use node::{Node, NodeConfig};
 #[cfg(all(feature = "driver", unix))]
+#[doc(hidden)]
+pub use server::handle::encoding::stored as value_encoding;
+#[cfg(all(feature = "driver", unix))]
 pub use server::{Server, ServerConfig, cluster::ClusterClient, files::Folder, native::Native, tap::Tracing};
 #[cfg(all(feature = "driver", unix))]
 #[doc(inline)]
@@ -91,9 +94,6 @@ pub use server::{
     cluster::{Failure, Snapshot, Who},
     handle::{BuildError, Builder, Consistency, Done, Event, Leadership, Machine, Overflow, Raft, Raw},
 };
-#[cfg(all(feature = "driver", unix))]
-#[doc(hidden)]
-pub use server::handle::encoding::stored as value_encoding;
 pub use status::Status;
 pub use types::{ClusterId, LogIndex, NodeId, Term};
 

@@ -75,7 +75,8 @@ impl<S: StateMachine> Node<S> {
         let retained = self.config.raft.snapshots.retained as usize;
         let kept = running.snapshots.kept.count_up_to(running.settled());
         let offers_old = running.snapshots.kept.count_up_to(core.snapshot().index) < kept;
-        let kept_max = retained.saturating_add(usize::from(offers_old) + core.shipments().count() + running.snapshots.backups.count());
+        let kept_max =
+            retained.saturating_add(usize::from(offers_old) + core.shipments().count() + running.snapshots.backups.count());
         ensure!(
             kept <= kept_max || core.lacks_state() || running.snapshots.is_restoring(),
             "found {kept} snapshots on the disk, expected at most {kept_max}"

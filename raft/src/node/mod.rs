@@ -103,6 +103,7 @@ pub struct Node<S: StateMachine> {
     lacking: Lacking,
     /// Set as soon as this start is noted on the disk.
     identity: Option<Box<Identity>>,
+    #[cfg_attr(not(feature = "driver"), expect(dead_code, reason = "only a driver describes a halt"))]
     pub(crate) failed_writes: FailedWrites,
 }
 

@@ -103,7 +103,8 @@ impl Machine for Samples {
 #[tokio::test]
 async fn commands_answers_and_states_keep_each_value() {
     let (network, disk) = (MemNetwork::new(), MemDisk::new());
-    let start = async || Raft::<Samples>::builder("").in_memory(&network, "a:1", disk.clone()).start().await.unwrap().within(LONG);
+    let start =
+        async || Raft::<Samples>::builder("").in_memory(&network, "a:1", disk.clone()).start().await.unwrap().within(LONG);
     let raft = start().await;
     for sample in suite() {
         assert_eq!(raft.apply(sample.clone()).await.unwrap().answer, sample);
@@ -202,7 +203,8 @@ impl Protocol for Diary {
 
 #[test]
 fn a_journal_keeps_each_value() {
-    let text = r#"Scenario(nodes: 1, safety: "1s", clients: [Kv()], faults: [(when: At("500ms"), lasts: "50ms", what: Kill(Any))])"#;
+    let text =
+        r#"Scenario(nodes: 1, safety: "1s", clients: [Kv()], faults: [(when: At("500ms"), lasts: "50ms", what: Kill(Any))])"#;
     let plan = Plan::draw("", &Scenario::parse("", text).unwrap(), 1);
     let judged = judge(plan.into(), &protocol::system::<Diary>("diary"), How::default()).unwrap();
     assert!(HAS_RECOVERED.load(Relaxed), "{:?}", judged.failure);

@@ -291,10 +291,12 @@ impl<E: Env> ClusterClient<E> {
     pub async fn campaign_unless_leader(&self, who: impl Into<Who>) -> Result<Campaign, Failure> {
         let (member, until) = (self.member(&who.into())?, self.deadline());
         match self.order(&member, Request::Campaign, until).await {
-            Err(refusal @ Failure::Refused(Refused::MayNotCampaign)) => match self.order(&member, Request::Status, until).await? {
-                Reply::Status(status) if status.is_leader() => Ok(Campaign::IsLeader),
-                _ => Err(refusal),
-            },
+            Err(refusal @ Failure::Refused(Refused::MayNotCampaign)) => {
+                match self.order(&member, Request::Status, until).await? {
+                    Reply::Status(status) if status.is_leader() => Ok(Campaign::IsLeader),
+                    _ => Err(refusal),
+                }
+            }
             other => other.map(|_| Campaign::Started),
         }
     }

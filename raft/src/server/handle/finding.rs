@@ -295,7 +295,9 @@ impl<E: Env> Search<'_, E> {
             (Some(expected), _) if expected != cluster => {
                 format!("found a member of cluster {cluster}, expected one of cluster {expected}")
             }
-            (_, Some(other)) if let Some(foreign) = self.settings.foreign_machine(other) => format!("found a cluster of {foreign}"),
+            (_, Some(other)) if let Some(foreign) = self.settings.foreign_machine(other) => {
+                format!("found a cluster of {foreign}")
+            }
             _ => return Ok(()),
         };
         Err(refuse(format!("{address}: {found}")))

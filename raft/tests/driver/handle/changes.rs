@@ -174,7 +174,12 @@ mod flat {
             }
         )*};
     }
-    states!(Till, Stranger, #[serde(expecting = "struct Till")] Renamed);
+    states!(
+        Till,
+        Stranger,
+        #[serde(expecting = "struct Till")]
+        Renamed
+    );
 }
 
 #[tokio::test]

@@ -20,8 +20,8 @@ use futures_core::Stream;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use squall_raft::server::env::Env;
-use squall_raft::value_encoding::decode;
 use squall_raft::server::network::Standard;
+use squall_raft::value_encoding::decode;
 
 pub use self::commit::Commit;
 pub(super) use self::coverage::Coverage;

@@ -42,7 +42,8 @@ pub(super) fn read<T: DeserializeOwned, R>(bytes: &[u8], limits: Limits, then: i
 /// Decodes a shallow value of the first format at the beginning of some bytes.
 pub(super) fn read_first<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let (input, depth) = (Input(bytes), &mut Depth::default());
-    T::deserialize(&mut Reader { input, depth, second: false, limited: false, is_stored: false, guesses: &[], hints_left: 0 }).ok()
+    T::deserialize(&mut Reader { input, depth, second: false, limited: false, is_stored: false, guesses: &[], hints_left: 0 })
+        .ok()
 }
 
 struct Reader<'de> {
@@ -70,7 +71,9 @@ impl<'de> Reader<'de> {
     #[inline]
     fn begin_field(&mut self) -> bool {
         let outer = self.second;
-        if self.is_stored && let Some(format) = self.input.marker() {
+        if self.is_stored
+            && let Some(format) = self.input.marker()
+        {
             self.second = format == Format::Second;
         }
         outer

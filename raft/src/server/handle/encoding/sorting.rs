@@ -55,7 +55,8 @@ impl MapOrder {
     #[must_use]
     pub fn new(owner: &str, len: Option<usize>) -> Self {
         let is_wrapper = |path: &str| ["alloc::", "core::", "std::sync::"].iter().any(|start| path.starts_with(start));
-        let path = owner.split(['<', '>']).map(|path| path.trim_start_matches('&')).find(|path| !is_wrapper(path)).unwrap_or_default();
+        let path =
+            owner.split(['<', '>']).map(|path| path.trim_start_matches('&')).find(|path| !is_wrapper(path)).unwrap_or_default();
         let may_be_hashed = ["::HashMap", "::GenericHashMap", "::DashMap"].iter().any(|name| path.ends_with(name));
         Self { is_merged: len.is_none(), may_be_hashed }
     }

@@ -75,7 +75,8 @@ pub(super) fn walk<T: Serialize, S: Sink>(value: &T, style: Style, sink: &mut S)
         sink.restart(style);
         let doubt = Cell::new(if depth.is_deep() { Doubt::MayFail } else { Doubt::None });
         let owner = rust_name::<T>();
-        let mut walker = Walker { sink, depth, style, doubt, owner, fragile: 0, somes: 0, unsigned: POSITIVE, wrote_string: false };
+        let mut walker =
+            Walker { sink, depth, style, doubt, owner, fragile: 0, somes: 0, unsigned: POSITIVE, wrote_string: false };
         value.serialize(&mut walker)?;
         Ok(Seen { doubt: walker.doubt.get(), fragile: walker.fragile })
     })
@@ -156,7 +157,13 @@ impl<'a, S: Sink> Walker<'a, S> {
 
     fn open(&mut self, major: u8, len: Option<usize>, order: Order) -> Result<Entries<'_, 'a, S>, Error> {
         self.enter()?;
-        Ok(Entries { open: Some(self.sink.open(major, len, order)), walker: self, in_variant: false, indefinite: len.is_none(), order: None })
+        Ok(Entries {
+            open: Some(self.sink.open(major, len, order)),
+            walker: self,
+            in_variant: false,
+            indefinite: len.is_none(),
+            order: None,
+        })
     }
 }
 

@@ -15,7 +15,9 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 
-use self::layout::{Decoded, admit_command, answer, no_answer, open, read_answer, read_command, retagged, stamp, to_first_format};
+use self::layout::{
+    Decoded, admit_command, answer, no_answer, open, read_answer, read_command, retagged, stamp, to_first_format,
+};
 use self::pieces::{Pieces, Trust, merged};
 use super::encoding::depth::on_drop_stack;
 use super::encoding::rescue::decode_state;
@@ -299,7 +301,8 @@ impl<M: Machine> StateMachine for Typed<M> {
         let cursor = |offset: usize| Some(Bytes::copy_from_slice(&offset.to_le_bytes()));
         let Some(from) = from else {
             let form: &[u8] = if self.pieces.is_some() { &[1] } else { &[] };
-            let bytes = [&self.shared.board.name_tag()[..], &M::VERSION.to_le_bytes(), &self.digest.to_le_bytes(), form].concat().into();
+            let bytes =
+                [&self.shared.board.name_tag()[..], &M::VERSION.to_le_bytes(), &self.digest.to_le_bytes(), form].concat().into();
             return Some(Part { bytes, next: cursor(0) });
         };
         let offset = usize::from_le_bytes(from.try_into().ok()?);
