@@ -95,6 +95,8 @@ pub enum ProblemKind {
     Damage,
     /// The member has as many clients as it may have, and refuses further ones.
     Connections,
+    /// A file that the member needs for a start is gone, damaged or unreadable.
+    Folder,
 }
 
 impl ProblemKind {
@@ -111,6 +113,7 @@ impl ProblemKind {
         Self::Space,
         Self::Damage,
         Self::Connections,
+        Self::Folder,
     ];
 
     /// The name in JSON and in metrics.
@@ -128,6 +131,7 @@ impl ProblemKind {
             Self::Space => "space",
             Self::Damage => "damage",
             Self::Connections => "connections",
+            Self::Folder => "folder",
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The part of a boot between the log and the first step: restoring the state machine from the newest whole snapshot, and making the core.
 //!
-//! A damaged snapshot is skipped. An older one, or the beginning of the log, takes its place if the log still reaches it. A disk may
-//! fail once, or read from a wrong place, so a snapshot counts as damaged only if it is so each time.
+//! A snapshot that is [damaged or unreadable](crate::store::rereads) is skipped. An older one, or the beginning of the log, takes its
+//! place if the log still reaches it.
 //! Not here: reading the log ([`crate::store::recovery`]), reading one snapshot ([`super::restore`]).
 
 use super::applying::Seat;
@@ -10,6 +10,7 @@ use super::log_time::Written;
 use super::outbox::Outbox;
 use super::restore::{Restore, Restored};
 use super::snapshots::Snapshots;
+use super::unreadable::Unreadable;
 use super::waiting::Waiting;
 use super::{EffectSink, Node, NodeConfig, NodePhase, Running, UnderWay, Work, arriving, persisted};
 use crate::applier::{Applier, StateMachine};
@@ -19,11 +20,12 @@ use crate::limit::Bound;
 use crate::log_view::{LogView, View};
 use crate::observation::Observation;
 use crate::process::{Boot, DiskError, DiskReply, Effect, Effects, OpId};
-use crate::store::{Output, Recovered, wal::Wal};
+use crate::store::rereads::{BadRead, Condition, Rereads};
+use crate::store::{Output, Recovered, StoreError, wal::Wal};
 use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 
-/// A snapshot is read so often before it counts as damaged.
-const ATTEMPTS: u32 = 3;
+/// The snapshots that a boot could not restore, the newest first.
+type Skipped = Vec<(LogId, Condition)>;
 
 /// A recovered log whose state machine is being restored.
 #[derive(Clone, Debug)]
@@ -31,9 +33,8 @@ pub(super) struct Booting<S> {
     recovered: Recovered,
     restore: Restore<S>,
     reading: OpId,
-    attempts: u32,
-    /// The snapshots that turned out to be damaged.
-    damaged: Vec<LogId>,
+    rereads: Rereads,
+    skipped: Skipped,
 }
 
 /// The next step of a boot.
@@ -43,7 +44,7 @@ enum Next<S> {
     /// The state machine is restored.
     Starts(Box<Booting<S>>, Restored<S>),
     /// No snapshot is left. The whole log must be applied.
-    StartsEmpty(Box<Recovered>, Vec<LogId>),
+    StartsEmpty(Box<Recovered>, Skipped),
 }
 
 /// Returns whether a node can start from a snapshot. Its last entry is in the log, or the log ends before it. Then the snapshot takes
@@ -54,13 +55,13 @@ pub(super) fn fits(log: &LogView, last: LogId) -> bool {
 
 impl<S: StateMachine> Booting<S> {
     /// Begins with the newest snapshot that fits the log.
-    fn begin(recovered: Recovered, damaged: Vec<LogId>, store: &mut Wal, out: &mut impl Output) -> Next<S> {
+    fn begin(recovered: Recovered, skipped: Skipped, store: &mut Wal, out: &mut impl Output) -> Next<S> {
         let snapshots = recovered.snapshots.iter().map(|(last, _)| *last);
-        let newest = snapshots.filter(|last| fits(&recovered.log, *last) && !damaged.contains(last)).max();
-        let Some(last) = newest else { return Next::StartsEmpty(Box::new(recovered), damaged) };
+        let newest = snapshots.filter(|last| fits(&recovered.log, *last) && skipped.iter().all(|(other, _)| other != last)).max();
+        let Some(last) = newest else { return Next::StartsEmpty(Box::new(recovered), skipped) };
         let restore = Restore::begin(last);
         let reading = store.start_beside(restore.next_read(), out);
-        Next::Reads(Box::new(Self { recovered, restore, reading, attempts: 1, damaged }))
+        Next::Reads(Box::new(Self { recovered, restore, reading, rereads: Rereads::default(), skipped }))
     }
 
     /// The snapshot that is being restored.
@@ -88,22 +89,18 @@ impl<S: StateMachine> Booting<S> {
             return Next::Reads(self);
         }
         match result.as_ref().map(|reply| self.restore.take(config, reply)) {
-            Ok(Ok(Some(restored))) => Next::Starts(self, restored),
-            Ok(Ok(None)) => {
-                self.reading = store.start_beside(self.restore.next_read(), out);
-                Next::Reads(self)
-            }
-            Ok(Err(_)) | Err(_) if self.attempts < ATTEMPTS => {
-                self.attempts += 1;
-                self.restore = Restore::begin(self.restore.last());
-                self.reading = store.start_beside(self.restore.next_read(), out);
-                Next::Reads(self)
-            }
+            Ok(Ok(Some(restored))) => return Next::Starts(self, restored),
+            Ok(Ok(None)) => {}
             Ok(Err(_)) | Err(_) => {
-                self.damaged.push(self.restore.last());
-                Self::begin(self.recovered, self.damaged, store, out)
+                if let Some(condition) = self.rereads.judge(BadRead::of(result)) {
+                    self.skipped.push((self.restore.last(), condition));
+                    return Self::begin(self.recovered, self.skipped, store, out);
+                }
+                self.restore = Restore::begin(self.restore.last());
             }
         }
+        self.reading = store.start_beside(self.restore.next_read(), out);
+        Next::Reads(self)
     }
 }
 
@@ -111,6 +108,11 @@ impl<S: StateMachine> Node<S> {
     /// Restores the state machine for a log that was read.
     pub(super) fn restore(&mut self, now: LocalTime, recovered: Recovered, out: &mut Effects<Self>) {
         let persisted = persisted::restore(&self.config, &recovered.log);
+        if self.config.machine.failure().is_some() {
+            // A fresh database would take the place of one that may be whole.
+            self.phase = NodePhase::Halted(None);
+            return out.push(Effect::Halt { reason: "the state machine cannot go on" });
+        }
         if let Some(restored) = persisted.filter(|(header, _)| !persisted::is_outdated(&self.config, header, &recovered)) {
             return self.start_running(now, recovered, &[], Some(restored), out);
         }
@@ -133,46 +135,55 @@ impl<S: StateMachine> Node<S> {
     }
 
     fn boot_on(&mut self, now: LocalTime, next: Next<S>, out: &mut Effects<Self>) {
-        let (recovered, damaged, restored) = match next {
+        let (recovered, skipped, restored) = match next {
             Next::Reads(booting) => {
                 self.phase = NodePhase::Restoring(booting);
                 return;
             }
-            Next::Starts(booting, restored) => (booting.recovered, booting.damaged, Some(restored)),
-            Next::StartsEmpty(recovered, damaged) => (*recovered, damaged, None),
+            Next::Starts(booting, restored) => (booting.recovered, booting.skipped, Some(restored)),
+            Next::StartsEmpty(recovered, skipped) => (*recovered, skipped, None),
         };
-        damaged.iter().for_each(|last| out.observe(Observation::SnapshotDropped { last: *last }));
+        skipped.iter().for_each(|(last, _)| out.observe(Observation::SnapshotDropped { last: *last }));
         // An outdated database may still be the newest state that can be read.
-        let persisted = damaged.first().and_then(|_| persisted::restore(&self.config, &recovered.log));
+        let persisted = skipped.first().and_then(|_| persisted::restore(&self.config, &recovered.log));
         let restored = restored.into_iter().chain(persisted).max_by_key(|(header, _)| header.last.index);
         if restored.is_none()
             && recovered.log.head().index > LogIndex(0)
             && !may_get_another(&recovered, self.config.raft.me.node)
         {
-            self.phase = NodePhase::Halted(None);
-            let reason = if self.config.machine.has_light_snapshots() {
-                "the head of the log was purged, and the state machine's own files are lost, damaged or older, or lack room"
-            } else {
-                "the head of the log was purged, and no whole snapshot covers it"
-            };
-            out.push(Effect::Halt { reason });
-            return;
+            return self.halt_without_state(&skipped, out);
         }
-        self.start_running(now, recovered, &damaged, restored, out);
+        self.start_running(now, recovered, &skipped, restored, out);
+    }
+
+    fn halt_without_state(&mut self, skipped: &[(LogId, Condition)], out: &mut Effects<Self>) {
+        let error = skipped.iter().find_map(|(_, condition)| match *condition {
+            Condition::Unreadable(error) => Some(Box::new(StoreError::Disk { doing: "reading the snapshot", error })),
+            Condition::Damaged => None,
+        });
+        let reason = if error.is_some() {
+            "the head of the log was purged, and its snapshot cannot be read now"
+        } else if self.config.machine.has_light_snapshots() {
+            "the head of the log was purged, and the state machine's own files are lost, damaged or older, or lack room"
+        } else {
+            "the head of the log was purged, and no whole snapshot covers it"
+        };
+        self.phase = NodePhase::Halted(error);
+        out.push(Effect::Halt { reason });
     }
 
     fn start_running(
         &mut self,
         now: LocalTime,
         recovered: Recovered,
-        damaged: &[LogId],
+        skipped: &[(LogId, Condition)],
         restored: Option<Restored<S>>,
         out: &mut Effects<Self>,
     ) {
         let Recovered { hard_state, mut log, torn_bytes, snapshots, snapshot_parts, published, .. } = recovered;
         let is_lost = restored.is_none() && log.head().index > LogIndex(0);
         // Nothing else has the state that is lost, and the next start may be able to read it.
-        let helps = |last: LogId| fits(&log, last) && (is_lost || !damaged.contains(&last));
+        let helps = |last: LogId| fits(&log, last) && (is_lost || !skipped.contains(&(last, Condition::Damaged)));
         let snapshots = snapshots.into_iter().partition(|(last, _)| helps(*last));
         let (restored, applier) = restored.unzip();
         let lost = published.filter(|_| is_lost);
@@ -199,11 +210,13 @@ impl<S: StateMachine> Node<S> {
         self.phase = NodePhase::Running(Box::new(Running {
             core,
             snapshots: Snapshots::new(&self.config, snapshots, snapshot_parts, applier.applied())
-                .without(damaged)
+                .without(skipped)
                 .in_proportion(self.is_proportional),
+            unreadable: Unreadable::among(skipped).filter(|_| is_lost),
             seat: Seat::new(applier),
             outbox: Outbox::default(),
             waiting: Waiting::default(),
+            damaged_through: LogIndex(0),
             written: Written::default(),
             digests: Digests::new(self.ignores_digests),
             bound: Bound::default(),

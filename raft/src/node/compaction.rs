@@ -51,7 +51,8 @@ impl<S: StateMachine> Node<S> {
 
     /// The last entry that the log no longer needs, beside a snapshot up to `last`. Entries up to `surplus` need not trail it.
     pub(super) fn purge_to(&self, last: LogId, surplus: LogIndex) -> LogIndex {
-        let Some(Running { core, snapshots, .. }) = self.running() else { return LogIndex(0) };
+        let Some(Running { core, snapshots, damaged_through, .. }) = self.running() else { return LogIndex(0) };
+        let surplus = surplus.max(last.index.min(*damaged_through));
         let usual = LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries)).max(surplus);
         let usual = core.kept_for_replicas().map_or(usual, |kept| usual.min(kept));
         let awaits_next = self.running().is_some_and(|running| running.purges_later(&self.store, last.index));

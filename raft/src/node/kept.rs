@@ -65,9 +65,14 @@ impl Kept {
         self.files.retain(|(kept, _)| *kept != last);
     }
 
-    /// Notes the snapshots that a boot could not read.
-    pub fn note_damaged(&mut self, damaged: &[LogId]) {
-        self.damaged = damaged.iter().copied().filter(|damaged| self.len_of(*damaged).is_some()).collect();
+    /// Notes that this node could not read a snapshot.
+    pub fn note_damaged(&mut self, last: LogId) {
+        self.damaged.extend(self.len_of(last).map(|_| last));
+    }
+
+    /// Notes that it could after all.
+    pub fn note_whole(&mut self, last: LogId) {
+        self.damaged.remove(&last);
     }
 
     /// Notes that a follower could not read a snapshot.

@@ -13,6 +13,8 @@ mod backups;
 mod booting;
 mod compaction;
 mod draft;
+#[cfg(feature = "driver")]
+mod folder;
 mod identity;
 mod intake;
 mod kept;
@@ -35,6 +37,7 @@ mod status;
 mod stream;
 mod turns;
 mod under_way;
+mod unreadable;
 mod waiting;
 mod witness;
 
@@ -75,7 +78,10 @@ use self::snapshots::Snapshots;
 #[cfg(feature = "driver")]
 pub(crate) use self::stream::is_pause;
 pub use self::under_way::{UnderWay, Work};
+use self::unreadable::Unreadable;
 use self::waiting::Waiting;
+#[cfg(feature = "driver")]
+pub(crate) use self::{folder::Needed, identity::is_identity_record};
 
 /// The settings of a node and its empty state machine.
 #[derive(Clone, Debug)]
@@ -137,6 +143,10 @@ struct Running<S> {
     outbox: Outbox,
     waiting: Waiting,
     snapshots: Snapshots<S>,
+    /// Set if the node has started without its state, and its own snapshots may have it.
+    unreadable: Option<Box<Unreadable<S>>>,
+    /// Entries up to this one may lie in a damaged segment, so they trail no snapshot.
+    damaged_through: LogIndex,
     written: Written,
     digests: Digests,
     /// The number of times that each limit of this module has bound.
@@ -194,6 +204,7 @@ impl<S: StateMachine> Process for Node<S> {
                 self.keep_in_touch(now, out);
                 self.work_until(now, out);
                 self.step(now, core::Input::Timer, out);
+                self.reread_snapshot(out);
             }
             Input::Message { from, message } => {
                 if self.admits(now, from, &message, out) {
@@ -302,7 +313,9 @@ impl<S: StateMachine> Node<S> {
         match &self.phase {
             NodePhase::Restoring(booting) => booting.is_under_way(op),
             NodePhase::Running(running) => {
-                running.snapshots.is_under_way(op) || self.identity.as_ref().is_some_and(|identity| identity.is_writing(op))
+                running.snapshots.is_under_way(op)
+                    || running.rereads_with(op)
+                    || self.identity.as_ref().is_some_and(|identity| identity.is_writing(op))
             }
             NodePhase::Recovering | NodePhase::Opening(_) | NodePhase::Refused | NodePhase::Halted(_) => false,
         }
@@ -366,6 +379,10 @@ impl<S: StateMachine> Node<S> {
         match &mut self.phase {
             NodePhase::Restoring(_) => {
                 self.restore_on(now, op, result, out);
+                true
+            }
+            NodePhase::Running(running) if running.rereads_with(op) => {
+                self.reread_done(now, result, out);
                 true
             }
             NodePhase::Running(running) => {

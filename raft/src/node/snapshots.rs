@@ -38,6 +38,7 @@ use crate::core::audit::ensure;
 use crate::log_view::LogView;
 use crate::message::{Envelope, SnapshotPart};
 use crate::process::{DiskError, DiskOp, DiskReply, Effect, Effects, FileName, OpId, RequestId};
+use crate::store::rereads::Condition;
 use crate::store::snapshot::{SnapshotHeader, file_name, parse_name, part_name, put_record};
 use crate::store::{Output, wal::Wal};
 use crate::types::{LocalTime, LogId, LogIndex, NodeId};
@@ -157,9 +158,9 @@ impl<S: StateMachine> Snapshots<S> {
         self
     }
 
-    /// Marks these snapshots as damaged.
-    pub fn without(mut self, damaged: &[LogId]) -> Self {
-        self.kept.note_damaged(damaged);
+    /// Keeps the snapshots that a boot has skipped from being sent.
+    pub fn without(mut self, skipped: &[(LogId, Condition)]) -> Self {
+        skipped.iter().for_each(|(last, _)| self.kept.note_damaged(*last));
         self
     }
 
@@ -246,7 +247,7 @@ impl<S: StateMachine> Snapshots<S> {
     /// Takes a snapshot for an operator. Returns the answer if there is nothing new to cover.
     #[cold]
     pub fn order(&mut self, id: RequestId, applied: LogIndex) -> Option<Reply> {
-        let newest = self.kept.newest().map_or(LogIndex(0), |(last, _)| last.index);
+        let newest = self.kept.undamaged().next().map_or(LogIndex(0), |(last, _)| last.index);
         // An older stream may have lost its records meanwhile, so each order counts anew.
         if newest >= applied {
             return Some(Reply::NothingNew { index: newest });

@@ -23,10 +23,11 @@ use super::SECTOR;
 use super::format::{Cursor, FileHeader, SECTOR_BYTES, SECTOR_ROOM_BYTES, SegmentId};
 use super::places::Places;
 use super::reader::{Frame, Reader, Record, Step};
-use super::writer::payload_of;
+use super::segments::{Seal, Segments};
+use super::writer::{FrameWriter, payload_of};
 use crate::entry::{Entry, StoredEntry};
 use crate::process::{DiskError, DiskOp, DiskReply};
-use crate::types::{LogId, LogIndex};
+use crate::types::{IoId, LogId, LogIndex};
 
 /// The longest write, and the longest read unless a single frame is longer.
 const PIECE_BYTES: u64 = 1 << 20;
@@ -56,6 +57,9 @@ enum State {
 #[derive(Clone, Debug)]
 struct Work {
     segment: SegmentId,
+    seal: Option<Seal>,
+    /// The id in the last frame that was read. A seal repeats it.
+    last_io: IoId,
     /// The entry for whose sake this segment is written.
     index: LogIndex,
     /// Length of a read, unless a single frame is longer.
@@ -104,7 +108,7 @@ impl Mending {
     }
 
     /// The next operation, if none is under way. `newest` is the segment that is being written.
-    pub(super) fn next(&mut self, places: &Places, newest: SegmentId, piece_bytes: u64) -> Next {
+    pub(super) fn next(&mut self, places: &Places, closed: &Segments, newest: SegmentId, piece_bytes: u64) -> Next {
         while let Some(index) = self.known.first_key_value().map(|(index, _)| *index)
             && !self.waits
             && !self.is_under_way()
@@ -113,7 +117,8 @@ impl Mending {
                 None => _ = self.known.remove(&index), // It was purged or truncated.
                 Some(place) if place.segment == newest => return Next::Close,
                 Some(place) => {
-                    let mut work = Work::on(place.segment, index, piece_bytes.min(PIECE_BYTES));
+                    let mut work =
+                        Work::on(place.segment, closed.seal_of(place.segment, newest), index, piece_bytes.min(PIECE_BYTES));
                     work.writes = self.has_failed.then(VecDeque::new);
                     let read = work.read(SECTOR);
                     self.state = State::Works(Box::new(work));
@@ -164,9 +169,11 @@ impl Mending {
 }
 
 impl Work {
-    const fn on(segment: SegmentId, index: LogIndex, piece_bytes: u64) -> Self {
+    const fn on(segment: SegmentId, seal: Option<Seal>, index: LogIndex, piece_bytes: u64) -> Self {
         Self {
             segment,
+            seal,
+            last_io: IoId::NOTHING,
             index,
             piece_bytes,
             bytes: Vec::new(),
@@ -193,7 +200,7 @@ impl Work {
             Some(reader) => reader,
             None => {
                 let (sector, rest) = bytes.split_first_chunk::<SECTOR_BYTES>().ok_or(Hopeless)?;
-                let header = FileHeader::decode(sector).map_err(|_| Hopeless)?;
+                let header = FileHeader::decode(sector).ok().filter(|header| header.segment == self.segment).ok_or(Hopeless)?;
                 self.bytes.extend_from_slice(sector);
                 (self.file_bytes, bytes) = (header.file_bytes, rest);
                 Reader::new(&header)
@@ -207,6 +214,7 @@ impl Work {
                 Step::Damaged(frame) => {
                     self.mend(&frame, at, bytes, known, places)?;
                     reader.skip(&frame);
+                    self.last_io = frame.header.io;
                     bytes = &bytes[length(&frame)..];
                     continue;
                 }
@@ -214,8 +222,12 @@ impl Work {
                     self.reader = Some(reader);
                     return Ok(Some(self.read(needed)));
                 }
-                Step::Incomplete { .. } | Step::Invalid(_) => return Err(Hopeless),
+                Step::Incomplete { .. } | Step::Invalid(_) => {
+                    self.seal_anew(at)?;
+                    break;
+                }
             };
+            self.last_io = frame.header.io;
             // An earlier read may have gone wrong although the medium is intact.
             let found =
                 frame.records.iter().filter_map(|record| if let Record::Entry(entry) = record { Some(entry) } else { None });
@@ -227,6 +239,14 @@ impl Work {
             is_sealed = matches!(frame.records[..], [Record::Sealed { .. }]);
         }
         if self.missing.is_empty() { Ok(self.begin_to_write()) } else { Err(Hopeless) }
+    }
+
+    /// Adds the seal, if it belongs at this position. It is the only frame that the log can make again by itself.
+    fn seal_anew(&mut self, at: Cursor) -> Result<(), Hopeless> {
+        let seal = self.seal.filter(|seal| seal.offset == at.offset).ok_or(Hopeless)?;
+        self.bytes.extend_from_slice(&FrameWriter::default().encode_seal(at, self.last_io, seal.next));
+        self.writes.get_or_insert_default();
+        Ok(())
     }
 
     /// Adds a damaged frame with the payloads that it lacks.

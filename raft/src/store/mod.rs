@@ -54,6 +54,8 @@ mod fetch;
 
 pub mod replay;
 
+pub(crate) mod rereads;
+
 pub mod recovery;
 
 mod mending;

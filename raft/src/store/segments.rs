@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use super::format::{FileHeader, SECTOR_BYTES};
+use super::format::{FileHeader, SECTOR_BYTES, SegmentId};
 use crate::process::{DiskOp, FileName};
 use crate::types::LogIndex;
 
@@ -25,8 +25,18 @@ struct Closed {
     /// The log's last index when the segment was closed, lowered by later truncations. All entries of this and earlier
     /// segments that still belong to the log are at or below it.
     end: LogIndex,
+    /// The offset of its seal, which follows its last frame.
+    seal_offset: u64,
     /// The last purged entry, if the segment has the record that names the newest snapshot.
     published: Option<LogIndex>,
+}
+
+/// The place and the content of a segment's seal.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Seal {
+    pub offset: u64,
+    /// The unique id of the next segment.
+    pub next: u64,
 }
 
 impl Closed {
@@ -51,7 +61,27 @@ impl Segments {
 
     /// Adds a full segment; `end` is the log's last index.
     pub fn close(&mut self, file: FileName, end: LogIndex) {
-        self.closed.push_back(Closed { file, end, published: None });
+        self.close_at(file, end, 0);
+    }
+
+    /// As [`Self::close`], with the offset of the segment's seal.
+    pub(super) fn close_at(&mut self, file: FileName, end: LogIndex, seal_offset: u64) {
+        self.closed.push_back(Closed { file, end, seal_offset, published: None });
+    }
+
+    /// Each segment's file, the end of its frames, and its last index.
+    #[cfg(feature = "driver")]
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&FileName, u64, LogIndex)> {
+        self.closed.iter().map(|closed| (&closed.file, closed.seal_offset, closed.end))
+    }
+
+    /// The seal of a full segment. `newest` follows the last of them.
+    pub(super) fn seal_of(&self, segment: SegmentId, newest: SegmentId) -> Option<Seal> {
+        let file = segment.file_name();
+        let mut from_it = self.closed.iter().skip_while(|closed| closed.file != file);
+        let offset = from_it.next()?.seal_offset;
+        let next = from_it.next().map_or(Some(newest), |next| SegmentId::parse(&next.file))?;
+        Some(Seal { offset, next: next.unique })
     }
 
     /// Keeps the segment that was added last until more than `purged` is purged, because it names the newest snapshot.

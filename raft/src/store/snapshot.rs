@@ -37,7 +37,7 @@ use crate::types::{ClusterId, LogId, NodeId};
 
 const MAGIC: &[u8; 8] = b"SQUALSNP";
 const VERSION: u64 = 1;
-pub(super) const RECORD_HEADER_BYTES: usize = 8;
+pub(crate) const RECORD_HEADER_BYTES: usize = 8;
 
 /// The longest record that is read. A longer length is damaged.
 pub(crate) const RECORD_BYTES_MAX: usize = 1 << 30;

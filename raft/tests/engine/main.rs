@@ -61,6 +61,8 @@ mod snapshots;
 
 mod late_snapshots;
 
+mod starts;
+
 mod full_disk;
 
 mod folder_syncs;

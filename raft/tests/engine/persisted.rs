@@ -20,6 +20,7 @@ struct Kept {
     disk: Disk,
     state: Vec<u8>,
     saves: Saves,
+    is_unreadable: bool,
 }
 
 #[derive(Clone, Copy, Default)]
@@ -35,7 +36,7 @@ impl Kept {
     /// Opens the state machine that has this disk.
     fn open(disk: &Disk) -> Self {
         let state = disk.lock().expect("no panic").as_ref().map(|(state, _)| state.clone()).unwrap_or_default();
-        Self { disk: Arc::clone(disk), state, saves: Saves::All }
+        Self { disk: Arc::clone(disk), state, ..Self::default() }
     }
 }
 
@@ -78,7 +79,11 @@ impl StateMachine for Kept {
     }
 
     fn persisted(&self) -> Option<Bytes> {
-        self.disk.lock().expect("no panic").as_ref().map(|(_, note)| Bytes::copy_from_slice(note))
+        self.disk.lock().expect("no panic").as_ref().filter(|_| !self.is_unreadable).map(|(_, note)| Bytes::copy_from_slice(note))
+    }
+
+    fn failure(&self) -> Option<&str> {
+        self.is_unreadable.then_some("input/output error")
     }
 }
 
@@ -192,4 +197,13 @@ fn a_database_without_snapshots_goes_on_from_its_state() {
     one.answers(Request::Snapshot);
     one.restart();
     assert_eq!(one.node.applied(), LogIndex(2));
+}
+
+#[test]
+fn a_database_that_cannot_be_read_ends_the_start_and_is_not_replaced() {
+    let mut one = member();
+    one.config.machine.is_unreadable = true;
+    one.restart();
+    assert_eq!(one.halted, Some("the state machine cannot go on"));
+    assert_eq!(restart(&mut one), [Applied(5), Applied(6)]);
 }

@@ -2,13 +2,18 @@
 //!
 //! A start lists the folder, reads both files, and writes its own record. The node says nothing before that is durable, because
 //! the others would remember a start that the folder may forget.
+//! Both files are [read again](crate::store::rereads) until they are whole or known to be damaged. Their memory of the other
+//! members is all that keeps a restored folder from electing a leader without committed entries.
 //! Not here: the content ([`super::record`]).
 
 use std::collections::VecDeque;
 
+use bytes::Bytes;
+
 use super::record::{Found, Record};
 use crate::process::{DiskError, DiskOp, DiskReply, FileName, OpId};
 use crate::store::names::IDENTITY_NAMES;
+use crate::store::rereads::{BadRead, Condition, Rereads};
 use crate::store::wal::Wal;
 use crate::store::{Output, Recovered, StoreError};
 use crate::types::LocalTime;
@@ -60,6 +65,15 @@ impl Files {
         }
     }
 
+    /// Lets the next write go to a damaged file. If one is under way, it or its successor goes there anyway.
+    #[cfg(feature = "driver")]
+    pub fn write_again(&mut self, file: &FileName) {
+        self.is_behind = true;
+        if self.under_way.is_none() {
+            self.older = usize::from(*file == name(1));
+        }
+    }
+
     /// Returns whether the disk has had enough time for other work since the last write.
     pub fn has_rested(&self, now: LocalTime) -> bool {
         now >= self.rests_until
@@ -99,7 +113,9 @@ pub(in crate::node) struct Opening {
     rest: VecDeque<DiskOp>,
     /// The length of each file that exists.
     lengths: [Option<u64>; 2],
-    found: Found,
+    /// The results of the present round of reads, each with the number of its file.
+    reads: Vec<(usize, Result<DiskReply, DiskError>)>,
+    rereads: Rereads,
     pub(super) files: Files,
     /// Set as soon as the files are read.
     pub(super) record: Option<Record>,
@@ -108,8 +124,8 @@ pub(in crate::node) struct Opening {
 impl Opening {
     pub fn begin(recovered: Recovered, store: &mut Wal, out: &mut impl Output) -> Self {
         let under_way = (store.start_beside(DiskOp::List, out), DiskOp::List);
-        let (found, files) = Default::default();
-        Self { recovered, under_way, rest: VecDeque::new(), lengths: [None; 2], found, files, record: None }
+        let (reads, rereads, files) = Default::default();
+        Self { recovered, under_way, rest: VecDeque::new(), lengths: [None; 2], reads, rereads, files, record: None }
     }
 
     pub fn is_under_way(&self, op: OpId) -> bool {
@@ -127,15 +143,15 @@ impl Opening {
     ) -> Result<bool, StoreError> {
         match (&self.under_way.1, result) {
             (DiskOp::List, Ok(DiskReply::Files(files))) => self.listed(files),
-            (DiskOp::Read { file, .. }, _) => {
-                let record = if let Ok(DiskReply::Bytes(bytes)) = result { Record::decode(bytes) } else { None };
-                self.read(usize::from(*file == name(1)), record);
-            }
+            (DiskOp::Read { file, .. }, _) => self.reads.push((usize::from(*file == name(1)), result.clone())),
             (_, Ok(_)) => {}
             (_, Err(error)) => return Err(StoreError::Disk { doing: "noting this start in the identity files", error: *error }),
         }
         if self.rest.is_empty() && self.record.is_none() {
-            self.plan_write(make);
+            match self.judge_reads()? {
+                Some(found) => self.plan_write(found, make),
+                None => self.plan_reads(),
+            }
         }
         let Some(next) = self.rest.pop_front() else {
             self.files.turn();
@@ -147,31 +163,56 @@ impl Opening {
 
     fn listed(&mut self, files: &[(FileName, u64)]) {
         self.recovered.adopt_seed(files);
+        self.lengths = [0, 1].map(|which| files.iter().find(|(file, _)| *file == name(which)).map(|(_, len)| *len));
+        self.plan_reads();
+    }
+
+    fn plan_reads(&mut self) {
         for which in 0..2 {
-            self.lengths[which] = files.iter().find(|(file, _)| *file == name(which)).map(|(_, len)| *len);
             if let Some(len) = self.lengths[which].filter(|len| *len > 0) {
                 self.rest.push_back(DiskOp::Read { file: name(which), offset: 0, len: len.min(FILE_BYTES_MAX) });
             }
         }
     }
 
-    fn read(&mut self, which: usize, record: Option<Record>) {
-        let Some(record) = record else {
-            self.found.is_damaged = true;
-            return;
-        };
-        // The same write in both files means that the disk has mixed them up. Two folders mean that a start which could read neither
-        // has replaced one. A record that may be newer is then gone.
-        let contradicts = |other: &Record| other.generation == record.generation || other.history.folder != record.history.folder;
-        self.found.is_damaged |= self.found.record.as_ref().is_some_and(contradicts);
-        if self.found.record.as_ref().is_none_or(|other| other.generation < record.generation) {
-            self.files.older = 1 - which;
-            self.found.record = Some(record);
+    /// Ends a round of reads. Returns `None` if another one must follow.
+    fn judge_reads(&mut self) -> Result<Option<Found>, StoreError> {
+        let (mut found, mut all_bytes, mut failure) = (Found::default(), Vec::new(), None);
+        for (which, result) in std::mem::take(&mut self.reads) {
+            failure = failure.or(result.as_ref().err().copied());
+            let bytes = if let Ok(DiskReply::Bytes(bytes)) = result { bytes } else { Bytes::new() };
+            self.add(&mut found, which, Record::decode(&bytes));
+            all_bytes.extend_from_slice(&bytes);
+        }
+        if !found.is_damaged {
+            return Ok(Some(found));
+        }
+
+        // A file that fails in each round, while the disk reads the other one, has a bad sector. It counts like a torn write.
+        let failure = failure.filter(|_| found.record.is_none());
+        match self.rereads.judge(failure.map_or_else(|| BadRead::wrong(&all_bytes), BadRead::Failed)) {
+            None => Ok(None),
+            Some(Condition::Damaged) => Ok(Some(found)),
+            Some(Condition::Unreadable(error)) => Err(StoreError::Disk { doing: "reading the identity files", error }),
         }
     }
 
-    fn plan_write(&mut self, make: impl FnOnce(Found, &Recovered) -> Record) {
-        let mut found = std::mem::take(&mut self.found);
+    fn add(&mut self, found: &mut Found, which: usize, record: Option<Record>) {
+        let Some(record) = record else {
+            found.is_damaged = true;
+            return;
+        };
+        // The same write in both files means that the disk has mixed them up. Two folders mean that a start which found both
+        // damaged has replaced one. A record that may be newer is then gone.
+        let contradicts = |other: &Record| other.generation == record.generation || other.history.folder != record.history.folder;
+        found.is_damaged |= found.record.as_ref().is_some_and(contradicts);
+        if found.record.as_ref().is_none_or(|other| other.generation < record.generation) {
+            self.files.older = 1 - which;
+            found.record = Some(record);
+        }
+    }
+
+    fn plan_write(&mut self, mut found: Found, make: impl FnOnce(Found, &Recovered) -> Record) {
         let is_incomplete = self.lengths.iter().any(|len| len.is_none_or(|len| len == 0));
         found.is_damaged |= is_incomplete && found.record.is_some();
         // A file that could not be read may be readable at the next start, and must not win against this record then.

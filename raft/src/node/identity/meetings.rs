@@ -82,6 +82,12 @@ impl Identity {
         self.files.is_writing(op)
     }
 
+    /// Lets the next write replace a damaged identity file.
+    #[cfg(feature = "driver")]
+    pub fn write_again(&mut self, file: &crate::process::FileName) {
+        self.files.write_again(file);
+    }
+
     #[inline]
     pub(super) fn counts(&self, node: NodeId, tag: BootNumber) -> bool {
         self.counting.contains(&(node, tag))

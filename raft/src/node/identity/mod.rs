@@ -43,6 +43,12 @@ use crate::process::{DiskError, DiskReply, Effect, Effects, OpId};
 use crate::store::StoreEvent;
 use crate::types::{LocalTime, LogIndex, NodeId};
 
+/// Returns whether these are the bytes of a whole identity file.
+#[cfg(feature = "driver")]
+pub(crate) fn is_identity_record(file: &bytes::Bytes) -> bool {
+    Record::decode(file).is_some()
+}
+
 impl Objection {
     /// The reason with which a refused node halts. It names the remedy for a server without a handle.
     pub(crate) const fn reason(self) -> &'static str {

@@ -74,7 +74,7 @@ pub(super) struct Known {
 pub(super) struct Found {
     /// The newest whole record.
     pub record: Option<Record>,
-    /// True if a file could not be read. It may have been the newer one.
+    /// True if a file is damaged. It may have been the newer one.
     pub is_damaged: bool,
 }
 

@@ -19,6 +19,7 @@ use super::real::list;
 use super::{Failure, Files, failed, leaving, private};
 use crate::checksum::crc32c;
 use crate::store::format::SECTOR_BYTES;
+use crate::store::log_store::MARKER;
 use crate::store::names::{Owner, reserve_name};
 use crate::types::BootNumber;
 
@@ -141,6 +142,16 @@ impl Folder {
         }
         Ok(Self { boot, files: Files::new(log, log_folder, locks) })
     }
+}
+
+/// The reason why a start would refuse the folder of a running server, apart from the files that the server uses.
+pub(in crate::server) fn obstacle_to_start(log: &Path) -> Option<String> {
+    // Other errors may pass, such as a lack of descriptors.
+    if let Err(error @ (OpenError::BootDamaged { .. } | OpenError::BootMissing { .. })) = last_boot(log.parent()?, log) {
+        return Some(format!("{error}; run `squallctl wal repair` before the next start"));
+    }
+    let (file, _) = list(log).ok()?.into_iter().find(|(file, _)| Owner::of(file) == Owner::Unknown && &*file.0 != MARKER)?;
+    Some(format!("{}: found an unknown file, expected only those of the log; move it elsewhere", log.join(&*file.0).display()))
 }
 
 /// Removes files that the recovery would remove first: unfinished snapshots, and segments that got space but no header. The

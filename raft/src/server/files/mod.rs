@@ -41,6 +41,7 @@ mod tests;
 use std::io;
 use std::path::{Path, PathBuf};
 
+pub(super) use folder::obstacle_to_start;
 pub use folder::{Folder, OpenError};
 pub(super) use leaving::{Leaving, wait_for};
 pub(super) use peers::PeersFile;

@@ -6,7 +6,7 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 #[cfg(target_os = "linux")]
 use std::num::NonZeroU64;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -149,10 +149,26 @@ impl Files {
     }
 
     fn read(&mut self, name: &FileName, offset: u64, len: u64) -> io::Result<Bytes> {
+        if len == 0 {
+            self.follow_name(name)?;
+        }
         let file = self.file(name)?.reader();
         // A length beyond the end of the file must not allocate memory.
         let there = file.metadata()?.len().saturating_sub(offset).min(len);
         read_at_most(file, offset, there)
+    }
+
+    /// Checks that a name still leads to the open file, which outlives its removal. A read of no bytes serves as this probe.
+    fn follow_name(&mut self, name: &FileName) -> io::Result<()> {
+        let named = fs::metadata(self.path_of(name)?)?;
+        if named.ino() != self.file(name)?.reader().metadata()?.ino() {
+            // A copy of a segment lacks the batches that were written since.
+            if matches!(Owner::of(name), Owner::Segment(_)) {
+                return Err(ErrorKind::NotFound.into());
+            }
+            self.open.remove(name);
+        }
+        Ok(())
     }
 
     fn rename(&mut self, from: &FileName, to: &FileName) -> io::Result<()> {

@@ -112,6 +112,7 @@ pub(super) struct Settings {
     /// False if no member of an earlier cluster can know the address.
     pub may_be_expected: bool,
     pub snapshot_interval: Option<Duration>,
+    pub scrub_rate: u64,
     pub has_own_schedule: bool,
     pub stops_when_removed: bool,
     pub adopts: Option<(Config, BTreeMap<NodeId, String>)>,
@@ -181,6 +182,7 @@ impl<M: Replicated> Builder<M> {
             is_loopback_only: true,
             may_be_expected: true,
             snapshot_interval: None,
+            scrub_rate: 1 << 20,
             has_own_schedule: false,
             stops_when_removed: true,
             adopts: None,
@@ -291,6 +293,13 @@ impl<M: Replicated> Builder<M> {
     pub fn snapshot_every(mut self, entries: u64) -> Self {
         self.settings.has_own_schedule = true;
         self.tune(move |config| config.snapshots.entries = entries)
+    }
+
+    /// Sets the bytes per second at which the member reads its log and its snapshot, again and again, to find damage. The default
+    /// is 1 MiB. With 0, it only checks that the files exist, which suits a snapshot store that charges for each byte.
+    pub fn scrub_rate(mut self, bytes_per_second: u64) -> Self {
+        self.settings.scrub_rate = bytes_per_second;
+        self
     }
 
     /// Takes a snapshot after a random time between this one and twice this one, too, if anything is new.

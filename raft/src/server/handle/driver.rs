@@ -15,9 +15,9 @@ use crate::applier::erased::AnyMachine;
 use crate::config::Config;
 use crate::core::Core;
 use crate::node::request::{Reply, Request};
-use crate::node::{Node, NodeConfig, UnderWay};
+use crate::node::{Needed, Node, NodeConfig, UnderWay};
 use crate::observation::Observation;
-use crate::process::Effect;
+use crate::process::{Effect, FileName};
 use crate::server::compiled::Boxed;
 use crate::server::env::Env;
 use crate::server::limits::Limits;
@@ -113,6 +113,8 @@ pub(super) trait AnyNode: Send + Sync {
     /// The state machine is away from the node while it decodes a state or applies commands.
     fn is_machine_away(&self) -> bool;
     fn snapshots_under_way(&self) -> Vec<UnderWay>;
+    fn needed_files(&self) -> Vec<Needed>;
+    fn replace_file(&self, file: &FileName);
     fn hear_address(&self, member: NodeId, address: &str);
     fn note_problem(&self, kind: ProblemKind, text: Option<String>);
     /// Shows the tap an observation of the handle's own.
@@ -169,6 +171,19 @@ impl<S: StateMachine + Send + 'static, E: Env> AnyNode for SharedNode<S, E> {
 
     fn snapshots_under_way(&self) -> Vec<UnderWay> {
         self.look(Node::snapshots_under_way)
+    }
+
+    fn needed_files(&self) -> Vec<Needed> {
+        self.look(Node::needed_files)
+    }
+
+    fn replace_file(&self, file: &FileName) {
+        let _told = self.tell_of_panic();
+        let (state, now) = (&mut *self.state(), self.env.now());
+        if state.halted.is_none() {
+            state.node.replace_file(now, file, &mut state.effects);
+            self.carry_out(now, state);
+        }
     }
 
     fn hear_address(&self, member: NodeId, address: &str) {

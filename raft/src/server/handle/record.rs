@@ -24,7 +24,7 @@ use crate::store::names::Owner;
 use crate::types::{ClusterId, NodeId, Peer};
 
 const MAGIC: &[u8; 8] = b"SQUALLMB";
-const MEMBER: &str = "member";
+pub(super) const MEMBER: &str = "member";
 const NEXT: &str = "member-next";
 pub(super) const JOINED: &str = "member-joined";
 pub(super) const COPIED: &str = "member-copied";

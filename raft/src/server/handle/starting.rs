@@ -411,11 +411,12 @@ fn start<E: Env>(
         }
         let edited = file.iter().flat_map(|file| file.addresses().clone()).filter(|_| content.was_used);
         edited.for_each(|(node, address)| inner.hear_address(node, &address));
-        let Settings { snapshot_interval, stops_when_removed, role, .. } = settings;
+        let Settings { snapshot_interval, stops_when_removed, role, scrub_rate, .. } = settings;
         let upkeep = Upkeep { list: settings.list.clone(), file, snapshot_interval, stops_when_removed };
         let (list, member) = (settings.list.clone(), Arc::clone(&inner));
         let upkeep = async move {
-            tokio::join!(biased; upkeep.run(Arc::clone(&member)), health::watch(&member), rivals::watch(&member, &list));
+            let folder = health::folder::watch(&member, scrub_rate);
+            tokio::join!(biased; upkeep.run(Arc::clone(&member)), health::watch(&member), rivals::watch(&member, &list), folder);
         };
         let owner = Owner { upkeep: env.spawn(upkeep), inner: Arc::clone(&inner) };
         let raft = Untyped { client: inner.client.clone(), inner, _owner: Some(Arc::new(Mutex::new(owner))) };

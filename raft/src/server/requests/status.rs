@@ -108,6 +108,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         (status.origin, status.start) = (self.profile.origin, self.profile.start);
         status.problems = lock(&self.problems).iter().map(|(&kind, text)| Problem { kind, text: text.clone() }).collect();
         status.problems.extend(differing_digests(&status));
+        status.problems.extend(state.node.core().filter(|core| core.lacks_state()).map(|_| lost_state(self.me)));
         self.profile.gate.iter().for_each(|gate| gate.add_to(&mut status));
         if let Some(reason) = state.halted {
             (status.halted, status.role, status.leader) = (Some(self.describe(&state, reason).to_string()), None, None);
@@ -196,6 +197,15 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             reply_to.tell(reply, &this.room, &this.counters);
         });
     }
+}
+
+/// The problem of a member that has started without its state.
+fn lost_state(node: NodeId) -> Problem {
+    let text = format!(
+        "node {node} has no state, because its snapshot or its database is gone, damaged or unreadable; it waits for a leader's \
+         snapshot; check its disk, and restore a backup if no member has the state"
+    );
+    Problem { kind: ProblemKind::Folder, text }
 }
 
 /// The problem of a state machine of bytes whose digest differs from those of other members.

@@ -13,9 +13,12 @@ use crate::store::log_store::MARKER;
 use crate::types::NodeId;
 
 /// The remedy for a handle whose own folder is lost. The folder at hand may be the last copy of the data, so it is kept in each case.
-const REJOIN: &str = "ask the other members with `squallctl status`: if they have a leader, move this member's data aside, and \
+pub(in crate::server) const REJOIN: &str = "ask the other members with `squallctl status`: if they have a leader, move this member's data aside, and \
                       the node joins as a new member; if most members are lost, keep all folders, and run \
                       `squallctl wal revive` on the newest one";
+
+/// The reason of a member that would forget its votes and acknowledgements at its next start.
+pub(in crate::server) const FILE_GONE: &str = "a file of its log or its identity was removed or replaced";
 
 /// The remedy for a server without a handle.
 const RENEW: &str = "send `Change::renewed` to the leader, move this folder aside, and start the member in its new incarnation";
@@ -106,6 +109,7 @@ impl Halted {
             "the state machine cannot go on" => HaltCause::Machine,
             "the snapshot store cannot be used" => HaltCause::Snapshot,
             reason if reason.starts_with("the head of the log was purged") => HaltCause::Snapshot,
+            FILE_GONE => HaltCause::Log,
             _ if self.error.is_some() => HaltCause::Log,
             _ => HaltCause::Other,
         }

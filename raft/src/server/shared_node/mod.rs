@@ -107,9 +107,9 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
 /// Disk operations, and the environment that carries them out.
 pub(super) type DiskQueue<E> = (E, mpsc::Receiver<(OpId, DiskOp)>);
 
-/// The most operations that a node has under way beside its log: two writes of snapshots, a read for a follower, and a write
-/// of an identity file.
-const SNAPSHOT_OPS: usize = 4;
+/// The most operations that a node has under way beside its log: two writes of snapshots, a read for a follower, one for
+/// itself, and a write of an identity file.
+const SNAPSHOT_OPS: usize = 5;
 
 pub(super) struct NodeState<S: StateMachine> {
     pub(super) node: Node<S>,
@@ -419,6 +419,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                         }
                         Observation::SnapshotTaken { .. }
                         | Observation::SnapshotDropped { .. }
+                        | Observation::StateLost { .. }
                         | Observation::Restored { .. } => {
                             self.note_snapshot(&observation);
                         }

@@ -21,8 +21,10 @@ use super::{Next, Recovery, RecoveryPhase};
 use crate::entry::Persist;
 use crate::process::DiskOp;
 use crate::store::format::SegmentId;
+use crate::store::names::Owner;
 use crate::store::places::Place;
 use crate::store::reader::Step;
+use crate::store::rereads::{BadRead, Condition, Rereads};
 use crate::store::segments::{self, zeros};
 use crate::store::snapshot::{aside_name, file_name};
 use crate::store::writer::FrameWriter;
@@ -77,11 +79,24 @@ impl Recovery {
         if found != asked {
             return Err(StoreError::ShortRead { file: file.clone(), offset: 0, found, expected: asked });
         }
-        match Backup::read(file, bytes, &self.chain.current().header) {
+        let backup = match Backup::read(file, bytes, &self.chain.current().header) {
             Says::Needs(needed) => return self.look_for_backup(tail, at, needed),
-            Says::Holds(backup) => self.backups.push(backup),
-            Says::Nothing => {}
+            Says::Holds(backup) => Some(backup),
+            Says::Nothing => None,
+        };
+
+        // A power loss may have torn an acknowledged frame while a start wrote it again. Its backup is then the only copy.
+        let may_be_only_copy = tail.end > self.reader.offset() && matches!(Owner::of(file), Owner::Unfinished(_));
+        if may_be_only_copy && backup.as_ref().is_none_or(|backup| backup.is_damaged) {
+            match self.rereads.judge(BadRead::wrong(bytes)) {
+                None => return self.look_for_backup(tail, at, asked),
+                Some(Condition::Unreadable(error)) => return Err(StoreError::Disk { doing: "reading the log", error }),
+                Some(Condition::Damaged) => {}
+            }
         }
+
+        self.backups.extend(backup);
+        self.rereads = Rereads::default();
         self.look_for_backup(tail, at + 1, BACKUP_BYTES_MIN)
     }
 

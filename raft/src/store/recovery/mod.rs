@@ -132,11 +132,12 @@ use super::format::{Cursor, FileHeader, FrameHeader, SegmentId};
 use super::places::{Place, Places};
 use super::reader::{Reader, Step};
 use super::replay::Replay;
+use super::rereads::Rereads;
 use super::segments::{self, Segments};
 use super::{Fault, Options, Recovered, SECTOR, StoreError};
 #[expect(deprecated, reason = "it stays for those who use it")]
 pub use crate::deprecated::Rehearsal;
-use crate::process::{DiskOp, DiskReply, FileName};
+use crate::process::{DiskError, DiskOp, DiskReply, FileName};
 use crate::types::{BootNumber, IoId, LogIndex};
 
 /// Length of a read that was not planned ahead. A multiple of the sector.
@@ -161,6 +162,8 @@ pub struct Recovery {
     pieces: Pieces,
     last_frame: Option<LastFrame>,
     backups: Vec<Backup>,
+    /// The bad reads of the file that is being examined for a backup.
+    rereads: Rereads,
     /// True if every file that may be a backup was examined.
     knows_backups: bool,
     /// Set when the last frame came from a backup. No other frame may follow; if one does, this is the error.
@@ -262,6 +265,7 @@ impl Recovery {
             pieces: Pieces::new(options.piece_bytes),
             last_frame: None,
             backups: Vec::new(),
+            rereads: Rereads::default(),
             knows_backups: false,
             is_last: None,
             torn_end: 0,
@@ -405,23 +409,24 @@ impl Recovery {
             {
                 return self.end_segment();
             }
-            match self.read_frame(if held.is_empty() { bytes } else { &held }) {
+            let unread = if held.is_empty() { bytes } else { &held };
+            match self.read_frame(unread) {
                 Step::Complete(frame) => self.replay(frame)?,
                 #[cfg(feature = "mutants")]
                 Step::Damaged(_) | Step::Invalid(_)
                     if self.options.bug == Some(crate::mutants::Mutant::D13) && self.chain.is_at_end() =>
                 {
-                    return self.suspect(Suspect::Unfinished);
+                    return self.suspect(Suspect::Unfinished, &[]);
                 }
                 Step::Damaged(frame) if frame.written || !self.chain.is_at_end() => {
                     self.reader.skip(&frame);
                     self.replay(frame)?;
                 }
-                Step::Damaged(frame) => return self.suspect(Suspect::Payload(frame)),
+                Step::Damaged(frame) => return self.suspect(Suspect::Payload(frame), unread),
                 Step::Invalid(invalid) if invalid.written || !self.chain.is_at_end() => {
                     return Err(self.damaged(invalid.offset, invalid.fault));
                 }
-                Step::Invalid(invalid) => return self.suspect(Suspect::Identifiers(invalid)),
+                Step::Invalid(invalid) => return self.suspect(Suspect::Identifiers(invalid), unread),
                 Step::Incomplete { needed } => {
                     if !pieces::hold(&mut held, &mut bytes, needed) {
                         return self.read_on(needed, held);
@@ -471,7 +476,7 @@ impl Recovery {
     /// Ends a segment after all of its frames were read.
     fn end_segment(&mut self) -> Result<Next, StoreError> {
         let file = self.listed_now().file.clone();
-        self.closed.close(file.clone(), self.replay.last());
+        self.closed.close_at(file.clone(), self.replay.last(), self.reader.offset());
         if self.replay.published.as_ref().is_some_and(|(segment, _)| *segment == self.listed_now().segment) {
             self.closed.keep_publication(self.replay.purged.index);
         }
@@ -487,7 +492,7 @@ impl Recovery {
             if !self.chain.is_at_end() {
                 return Err(self.damaged(self.reader.offset(), Fault::EndsEarly));
             }
-            return self.suspect(Suspect::Unfinished);
+            return self.suspect(Suspect::Unfinished, &[]);
         }
         let (now, then) = (&self.chain.current().listed, self.chain.next().map(|next| &next.listed));
         let (piece, ahead) = self.pieces.next(&self.reader, held, needed, now, then);
@@ -495,8 +500,8 @@ impl Recovery {
         Ok(Next::Do { op: piece.op(), ahead: ahead.map(Piece::op) })
     }
 
-    fn suspect(&mut self, suspect: Suspect) -> Result<Next, StoreError> {
-        self.look_on(Tail::new(self.reader.offset(), suspect))
+    fn suspect(&mut self, suspect: Suspect, read: &[u8]) -> Result<Next, StoreError> {
+        self.look_on(Tail::new(self.reader.offset(), suspect, read))
     }
 
     /// Reads the bytes behind the last whole frame.
@@ -512,6 +517,13 @@ impl Recovery {
     }
 
     fn looked(&mut self, mut tail: Tail, bytes: &[u8]) -> Result<Next, StoreError> {
+        // A dry run changes nothing, and may read a log that a server is writing.
+        if !self.counts && !tail.agrees_with(bytes) {
+            return Err(StoreError::Disk {
+                doing: "reading the end of the log, which differs between two reads",
+                error: DiskError::Io,
+            });
+        }
         if tail.look(&self.reader, bytes) == Says::Nothing {
             return self.look_on(tail);
         }

@@ -2,6 +2,8 @@
 //!
 //! Not here: the reasons (see the doc of [`super`]).
 
+use bytes::Bytes;
+
 use crate::store::format::SECTOR_BYTES;
 use crate::store::reader::{Frame, Invalid, Reader};
 use crate::store::zeros::last_nonzero;
@@ -28,6 +30,8 @@ pub(super) struct Tail {
     pub(super) written_by: Option<BootNumber>,
     /// Offset behind the suspect.
     behind: u64,
+    /// The suspect's bytes from `at` on, as they were read first.
+    first_read: Bytes,
     /// Offset of the next bytes to examine.
     pub(super) at: u64,
     /// Offset behind the last byte that is not zero. A torn write ends there.
@@ -44,14 +48,22 @@ pub(super) enum Says {
 }
 
 impl Tail {
-    /// A tail of which nothing was examined yet.
-    pub(super) fn new(start: u64, suspect: Suspect) -> Self {
+    /// A tail of which nothing was examined yet. `read` begins with the suspect.
+    pub(super) fn new(start: u64, suspect: Suspect, read: &[u8]) -> Self {
         let behind = match &suspect {
             Suspect::Payload(frame) => frame.offset + frame.len,
             Suspect::Identifiers(invalid) => invalid.end.unwrap_or(invalid.offset + SECTOR_BYTES as u64),
             Suspect::Unfinished => u64::MAX,
         };
-        Self { suspect, is_followed: false, written_by: None, behind, at: start, end: start }
+        let len = usize::try_from(behind.saturating_sub(start)).unwrap_or(usize::MAX).min(read.len());
+        let first_read = Bytes::copy_from_slice(&read[..len]);
+        Self { suspect, is_followed: false, written_by: None, behind, first_read, at: start, end: start }
+    }
+
+    /// Returns whether the next bytes agree with the first read. Otherwise the suspect may be a whole, acknowledged frame.
+    pub(super) fn agrees_with(&self, bytes: &[u8]) -> bool {
+        let len = bytes.len().min(self.first_read.len());
+        bytes[..len] == self.first_read[..len]
     }
 
     /// Examines the next bytes, which begin at a sector.
@@ -67,6 +79,7 @@ impl Tail {
         self.is_followed = last.is_some() && self.is_followed_by(reader, &bytes[skipped..]);
         let says = if self.is_followed { Says::Followed } else { Says::Nothing };
         self.at += bytes.len() as u64;
+        self.first_read = self.first_read.slice(bytes.len().min(self.first_read.len())..);
         says
     }
 

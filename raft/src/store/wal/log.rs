@@ -27,7 +27,7 @@ pub(super) struct Log {
     pub(super) places: Places,
     pub(super) fetch: Fetch,
     segment: SegmentId,
-    file: FileName,
+    pub(super) file: FileName,
     cursor: Cursor,
     zeroing: Zeroing,
     /// Unique id of the next segment that this boot makes.
@@ -215,7 +215,7 @@ impl Log {
 
     /// The next operation that writes lost payloads, if none is under way.
     pub(super) fn mend(&mut self, options: &Options) -> Option<DiskOp> {
-        match self.mending.as_mut()?.next(&self.places, self.segment, options.piece_bytes) {
+        match self.mending.as_mut()?.next(&self.places, &self.closed, self.segment, options.piece_bytes) {
             mending::Next::Do(op) => Some(op),
             mending::Next::Close => {
                 self.must_close = true;
@@ -398,7 +398,7 @@ impl Log {
     fn finish(&mut self, then: Then) {
         match then {
             Then::Rotated { header, file } => {
-                self.closed.close(std::mem::replace(&mut self.file, file), self.written.last);
+                self.closed.close_at(std::mem::replace(&mut self.file, file), self.written.last, self.cursor.offset);
                 if self.published == Some(self.segment) {
                     self.closed.keep_publication(self.written.purged.index);
                 }

@@ -18,6 +18,8 @@
 //! store in the place of the segments (`outside`).
 
 mod audit;
+#[cfg(feature = "driver")]
+mod files;
 mod folder_syncs;
 mod log;
 mod outside;

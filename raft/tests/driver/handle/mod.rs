@@ -10,6 +10,7 @@ mod costs;
 mod crowds;
 mod errors;
 mod fences;
+mod folder;
 mod founding;
 mod health;
 mod hosts;

@@ -86,6 +86,20 @@ fn segments(disk: &Disk) -> Vec<(String, Vec<u8>)> {
     files.filter(|(name, _)| name.ends_with(".log")).collect()
 }
 
+#[test]
+fn a_damaged_seal_is_made_anew() {
+    let (whole, rotten) = damaged(&[2]);
+    let mut files = rotten.contents();
+    let first = &mut files[0].1;
+    let seal = first.iter().rposition(|byte| *byte != 0).unwrap() / 512 * 512;
+    first[seal + 9] ^= 1;
+
+    let (mut log, _) = Log::boot(Disk::holding(files.iter().map(|(name, bytes)| (name, bytes.clone()))), 2);
+    log.wal.mend(vec![entry(2)]);
+    log.work(|_, disk, op| Some(disk.carry_out(op)));
+    assert!(segments(&log.disk) == segments(&whole));
+}
+
 /// The last entry lies in the segment that is being written.
 #[test]
 fn every_segment_becomes_what_it_was() {

@@ -34,6 +34,13 @@ impl Disk {
         due.iter().all(|(name, id)| self.folder.live.get(name) == Some(id) && is_whole(id))
     }
 
+    /// True if a process reads other bytes in this file than were written.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn has_rotted(&self, name: &FileName) -> bool {
+        self.file(name).is_ok_and(|file| !file.is_intact())
+    }
+
     /// True if all promised files are gone, names included.
     #[must_use]
     pub fn is_wiped(&self) -> bool {

@@ -100,11 +100,13 @@ fn is_spare(cx: &Cx<'_>, machine: u64) -> bool {
     atlas::survives(&demands::voters(cx), |node| is_damaged(cx, node.0), NodeId(machine))
 }
 
-/// Returns whether a member may have failed to read or to keep its memory of the others.
+/// Returns whether a member may have failed to keep its memory of the others.
 fn may_have_forgotten(cx: &Cx<'_>) -> bool {
     let mut struck = cx.faults().struck.iter().map(|struck| &cx.plan.faults[struck.fault].what);
-    struck
-        .any(|what| matches!(what, What::Misdirect { .. } | What::BitRot { .. } | What::DiskErrors { .. } | What::LyingFsync(_)))
+    struck.any(|what| match what {
+        What::Misdirect { writes, .. } => writes.high > 0,
+        _ => matches!(what, What::BitRot { .. } | What::LyingFsync(_)),
+    })
 }
 
 /// The batches and the last committed entry of a member, as the disk of a machine remembers them.
@@ -120,11 +122,8 @@ impl Life {
 
     /// Returns whether a disk fault may happen now.
     pub(super) fn admits(&self, cx: &Cx<'_>, fault: &DiskFault) -> bool {
-        if atlas::class(fault) == atlas::Class::Detectable {
-            return self.unfinished(cx).is_none() && self.machines.iter().all(|machine| machine.slips.is_idle());
-        }
-        !matches!(fault, DiskFault::Misdirect { .. } | DiskFault::Errors { .. })
-            || !self.site.all().any(|it| self.is_impostor(it))
+        atlas::class(fault) == atlas::Class::Transient
+            || self.unfinished(cx).is_none() && self.machines.iter().all(|machine| machine.slips.is_idle())
     }
 
     /// Stops a machine, and moves its folder aside for ever. It may have missed an upgrade, so it gets the newest program.

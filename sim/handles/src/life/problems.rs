@@ -4,19 +4,21 @@
 
 use squall_raft::LogIndex;
 use squall_raft::status::ProblemKind;
+use squall_raft::store::snapshot::parse_name;
 use squall_raft::{BuildError, Failure, NodeId};
 
 use super::checks::fail;
 use super::folders::Kind;
 use super::{LOOK_NS, Life, SECOND_NS, calm_despite, calm_ns, id_of};
 use crate::calls::{Return, Scale};
+use crate::disk::Disk;
 use crate::report::Exit;
 use crate::run::sight::position;
 use crate::scenario::{Defect, Family, Mark, Nanos, What};
 use crate::{Cx, store};
 
 /// The seconds within which a problem is named, and within which it ends. `raft/docs/operating.md` states them.
-const TIMES: [(ProblemKind, u64, u64); 7] = [
+const TIMES: [(ProblemKind, u64, u64); 8] = [
     (ProblemKind::Split, 7, 7),
     (ProblemKind::Snapshot, 0, 7),
     (ProblemKind::Upgrade, 2, 3),
@@ -24,6 +26,7 @@ const TIMES: [(ProblemKind, u64, u64); 7] = [
     (ProblemKind::Lagging, 13, 3),
     (ProblemKind::Tend, 0, 1),
     (ProblemKind::Certificate, 2, 2),
+    (ProblemKind::Folder, 7, 10),
 ];
 
 /// The manual's 10 s for a lag and for a run of `tend`, on a clock that is a fifth too fast.
@@ -48,6 +51,12 @@ fn struck_until(cx: &Cx<'_>, machine: Option<u64>, fits: fn(&What) -> bool) -> O
 
 fn is_flaw(what: &What) -> bool {
     matches!(what, What::Defect { kind, .. } if store::FLAWS.contains(kind))
+}
+
+/// Returns whether the member's record or its newest snapshot has rotted. Rot in the other files may lie in unused bytes.
+fn has_rot(disk: &Disk, starts_from_snapshot: bool) -> bool {
+    let newest = disk.names().filter(|file| starts_from_snapshot && parse_name(file).is_some()).last();
+    newest.is_some_and(|file| disk.has_rotted(file)) || disk.has_rotted(&"member".into())
 }
 
 impl Life {
@@ -75,8 +84,12 @@ impl Life {
             let certain = &mut cx.judge.health.charts[position(machine)].certain[kind as usize];
             *certain = is_certain.then(|| certain.filter(|(was, _)| *was == cause.is_there).unwrap_or((cause.is_there, now_ns)));
             let Some((is_there, since_ns)) = *certain else { continue };
-            let calm_ns = if is_there && kind == ProblemKind::Lagging { calm_despite(cx, &causes_lag) } else { calm_ns(cx) };
             let (limit, name) = (Nanos(Scale::of(cx.plan).ns(SECOND_NS * if is_there { named_s } else { ended_s })), kind.name());
+            let calm_ns = match kind {
+                ProblemKind::Lagging if is_there => calm_despite(cx, &causes_lag),
+                ProblemKind::Folder => calm_despite(cx, &|what, _| matches!(what, What::BitRot { .. })),
+                _ => calm_ns(cx),
+            };
             if calm_ns.min(now_ns - since_ns.max(started_ns)) <= limit.0 + LOOK_NS {
                 continue;
             }
@@ -140,6 +153,12 @@ impl Life {
                 let has_snapshot = serving().any(|other| health.chart(other).has_snapshot_under_way);
                 let has_wrong_time = struck_until(cx, Some(machine), |what| what.family() == Family::Clock).is_some();
                 (has_wrong_time || now_ns > chart.booted_ns + SHORT_TEN_NS, (misses_peer || hangs) && !has_snapshot, true)
+            }
+            ProblemKind::Folder => {
+                let has_failed = struck_until(cx, None, |what| what.family() == Family::Storage).is_some();
+                let look = |disk: &Disk| if disk.is_intact() { (false, true) } else { (has_rot(disk, !chart.is_light), false) };
+                let (has_rot, is_intact) = cx.with_disk(NodeId(machine), look).unwrap_or_default();
+                (has_failed || chart.has_lost_state, has_rot, is_intact && !chart.has_lost_state)
             }
             ProblemKind::Tend => {
                 let Some(failed_ns) = chart.tend_failed_ns else { return Cause::default() };

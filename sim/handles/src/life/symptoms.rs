@@ -68,6 +68,10 @@ pub(super) struct Chart {
     /// The times of the last panic of `tend`, and of its next look without one.
     pub tend_failed_ns: Option<u64>,
     pub tend_resumed_ns: Option<u64>,
+    /// True if it has started without its state.
+    pub has_lost_state: bool,
+    /// True if its database takes the place of snapshots.
+    pub is_light: bool,
     pub panicked_at: Option<LogIndex>,
     /// The time at which it has last applied an entry.
     pub applied_ns: u64,
@@ -118,6 +122,8 @@ impl Health {
             Report::Node(Observation::Restored { .. }) => {
                 (chart.snapshot_ns, chart.flaw, chart.knows_flaw) = (Some(ns), None, false)
             }
+            Report::Node(Observation::StateLost { .. }) => chart.has_lost_state = true,
+            Report::Node(Observation::StatePersisted { .. }) => chart.is_light = true,
             Report::Node(Observation::Applied { .. }) => chart.applied_ns = ns,
             Report::Promised { index, .. } => chart.promised = index,
             _ => {}

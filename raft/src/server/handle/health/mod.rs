@@ -1,6 +1,11 @@
-//! Finds the problems of a running member that stop no call: members that lag, certificates that expire, and a `tend` that panics.
+//! Finds the problems of a running member that stop no call: lost files, members that lag, certificates that expire, and a `tend`
+//! that panics.
 //!
 //! Not here: splits (`rivals`), and versions and differing states (`survey`).
+
+pub(super) mod folder;
+
+mod scrub;
 
 mod lag;
 

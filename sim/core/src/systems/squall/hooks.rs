@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use squall_raft::config::Config;
 use squall_raft::membership::Configuration;
+use squall_raft::node::NodeConfig;
 use squall_raft::node::request::Request;
-use squall_raft::node::{Node, NodeConfig};
 use squall_raft::types::{LogIndex, NodeId};
 
 use super::caller::judge_lost_session;
@@ -207,9 +207,7 @@ impl<S: Subject> Hooks<S> for EngineHooks<S> {
     }
 
     fn is_excused(&self, cx: &Context<'_, S>, node: NodeId) -> bool {
-        // A node takes a snapshot for damaged after three failed reads, though its media may be intact. Only a leader helps it then.
-        let lacks_state = |process: &Node<S::Machine>| process.core().is_some_and(|core| core.lacks_state());
-        is_left_behind(cx, node) || cx.with_process(node, lacks_state) == Some(true)
+        is_left_behind(cx, node)
     }
 
     fn has_enough(&self, cx: &Context<'_, S>, quorum: &[NodeId]) -> bool {

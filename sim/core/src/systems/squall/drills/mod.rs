@@ -43,7 +43,6 @@ use crate::entropy::v1::{between, mix};
 use crate::run::context::Context;
 use crate::run::text::DiskOpText;
 use crate::scenario::Capability;
-use crate::systems::squall::operator::rot::has_lost_frame;
 
 /// One of so many starts with an intact disk has a drill.
 const ONE_IN: u64 = 4;
@@ -81,9 +80,9 @@ impl<S: Subject> EngineHooks<S> {
         }
     }
 
-    /// Returns whether damage has hit more than payloads on a node's disk, so that only a snapshot repairs it.
+    /// Returns whether damage has hit more than payloads on a node's disk, so that a start would refuse it.
     pub(super) fn has_broken_segment(&self, cx: &Context<'_, S>, node: NodeId) -> bool {
-        cx.with_disk(node, |disk| has_lost_frame(disk) || self.copy_of(node, disk).start().is_err()) == Some(true)
+        cx.with_disk(node, |disk| self.copy_of(node, disk).start().is_err()) == Some(true)
     }
 
     fn copy_of(&self, node: NodeId, disk: &Disk) -> DiskCopy {

@@ -66,15 +66,6 @@ fn note(frame: &Frame, segment: SegmentId, index: LogIndex, found: &mut Option<(
     }
 }
 
-/// Returns whether a full segment has lost more than payloads. A start may accept that, but no member's entries repair it.
-pub(crate) fn has_lost_frame(disk: &Disk) -> bool {
-    let mut has_lost = false;
-    for content in segments(disk).iter().rev().skip(1).filter_map(|(segment, _)| disk.media(&segment.file_name())) {
-        each_found(content, |found| has_lost |= matches!(found, Found::Bytes(_)));
-    }
-    has_lost
-}
-
 pub(super) fn each_frame(content: &Content, mut each: impl FnMut(Frame)) {
     each_found(content, |found| {
         if let Found::Frame(frame) = found {

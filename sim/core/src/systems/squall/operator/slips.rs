@@ -59,7 +59,7 @@ struct NodeSlips<M> {
     missed: u64,
     /// True while its settings name other first members.
     is_edited: bool,
-    /// True if a fault may keep it from reading its identity files.
+    /// True if a fault may have damaged its identity files.
     may_forget: bool,
     /// True if a clone has run in its place. Greetings of either folder may still be on their way.
     was_cloned: bool,
@@ -167,12 +167,11 @@ impl<S: Subject> EngineHooks<S> {
         self.slips.nodes.get(&node.0).is_some_and(|slips| slips.is_edited)
     }
 
-    /// Returns whether a disk fault may hit a node beside its slips, and notes it. A node that can read neither of its identity
+    /// Returns whether a disk fault may hit a node beside its slips, and notes it. A node that has lost both of its identity
     /// files has only its settings, so nobody could notice that these were edited. It would also take an impostor for the member.
     pub(crate) fn admit_beside_slips(&mut self, cx: &Context<'_, S>, node: NodeId, fault: &DiskFault) -> bool {
-        let hides_files = matches!(fault, DiskFault::Misdirect { .. } | DiskFault::Rot { .. })
-            || matches!(fault, DiskFault::Errors { on, .. } if on.read);
-        if hides_files && cx.node_ids().any(|other| other != node && self.has_slipped(cx, other)) {
+        let damages_files = matches!(fault, DiskFault::Misdirect { writes: 1.., .. } | DiskFault::Rot { .. });
+        if damages_files && cx.node_ids().any(|other| other != node && self.has_slipped(cx, other)) {
             return false;
         }
         // A node with a new folder may hear the wrong one of two clones first, and then refuses the other one for ever.
@@ -180,8 +179,8 @@ impl<S: Subject> EngineHooks<S> {
             return false;
         }
         let slips = self.slips.of(node);
-        slips.may_forget |= hides_files && !slips.is_edited;
-        !(hides_files && slips.is_edited)
+        slips.may_forget |= damages_files && !slips.is_edited;
+        !(damages_files && slips.is_edited)
     }
 
     /// Carries out the slips of a node that is about to start. The settings come last, because their danger depends on the folder.
@@ -253,7 +252,7 @@ impl<S: Subject> EngineHooks<S> {
             let known = cx.with_disk(other, |disk| remembered(&identity_files(disk), member)).flatten();
             members.contains(node)
                 && !cx.is_damaged(self, other)
-                && !may_misread(cx, other)
+                && !cx.faults().may_damage(other.0)
                 && !self.may_run_older_release(cx.plan, other)
                 && known.is_some_and(&suffices)
         };
@@ -363,12 +362,6 @@ impl<S: Subject> EngineHooks<S> {
             self.slips.impostors.remove(&node.0);
         }
     }
-}
-
-/// True while a fault may keep a node from reading its identity files.
-fn may_misread<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> bool {
-    let mut in_force = cx.faults().struck.iter().filter(|struck| struck.ends_ns > cx.now_ns() && struck.nodes.contains(&node.0));
-    in_force.any(|struck| matches!(cx.plan.faults[struck.fault].what, What::Misdirect { .. } | What::DiskErrors { .. }))
 }
 
 fn entries_on_disk<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> Vec<LogId> {
