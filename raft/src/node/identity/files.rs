@@ -116,6 +116,8 @@ pub(in crate::node) struct Opening {
     /// The results of the present round of reads, each with the number of its file.
     reads: Vec<(usize, Result<DiskReply, DiskError>)>,
     rereads: Rereads,
+    /// The error with which the start ends, once a failed write is taken back.
+    failed: Option<DiskError>,
     pub(super) files: Files,
     /// Set as soon as the files are read.
     pub(super) record: Option<Record>,
@@ -125,7 +127,17 @@ impl Opening {
     pub fn begin(recovered: Recovered, store: &mut Wal, out: &mut impl Output) -> Self {
         let under_way = (store.start_beside(DiskOp::List, out), DiskOp::List);
         let (reads, rereads, files) = Default::default();
-        Self { recovered, under_way, rest: VecDeque::new(), lengths: [None; 2], reads, rereads, files, record: None }
+        Self {
+            recovered,
+            under_way,
+            rest: VecDeque::new(),
+            lengths: [None; 2],
+            reads,
+            rereads,
+            failed: None,
+            files,
+            record: None,
+        }
     }
 
     pub fn is_under_way(&self, op: OpId) -> bool {
@@ -141,12 +153,23 @@ impl Opening {
         store: &mut Wal,
         out: &mut impl Output,
     ) -> Result<bool, StoreError> {
+        let fail = |error| Err(StoreError::Disk { doing: "noting this start in the identity files", error });
+        if let Some(error) = self.failed {
+            return fail(error);
+        }
+
         match (&self.under_way.1, result) {
             (DiskOp::List, Ok(DiskReply::Files(files))) => self.listed(files),
             (DiskOp::Read { file, .. }, _) => self.reads.push((usize::from(*file == name(1)), result.clone())),
             (_, Ok(_)) => {}
-            (_, Err(error)) => return Err(StoreError::Disk { doing: "noting this start in the identity files", error: *error }),
+            // The page cache may show a record that no sync will write. The next start must not rely on it.
+            (DiskOp::WriteSync { file, .. }, Err(error)) => {
+                self.failed = Some(*error);
+                self.rest.push_front(DiskOp::Write { file: file.clone(), offset: 0, bytes: Bytes::from_static(&[0]) });
+            }
+            (_, Err(error)) => return fail(*error),
         }
+
         if self.rest.is_empty() && self.record.is_none() {
             match self.judge_reads()? {
                 Some(found) => self.plan_write(found, make),
@@ -218,6 +241,10 @@ impl Opening {
         // A file that could not be read may be readable at the next start, and must not win against this record then.
         // If it stays unreadable, the other one must not yield the number of this start again.
         let writes_both = is_incomplete || found.is_damaged || found.record.is_none();
+        if found.record.is_some() {
+            // A killed process may have left the newer file unsynced. A power loss during the next write could then tear both.
+            self.rest.push_back(DiskOp::Sync { file: name(1 - self.files.older) });
+        }
         let mut record = make(found, &self.recovered);
         // A file gets content only when its name is durable. An empty one is made anew, because no later sync of the folder makes up
         // for one that has failed.
