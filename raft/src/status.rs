@@ -145,6 +145,8 @@ pub(crate) struct Gossip {
     pub compare_at: Option<LogIndex>,
     /// An entry, and the fingerprint of the member's state there.
     pub sample: Option<(LogIndex, u64)>,
+    /// The number of voters by the member's settings (`server/handle/surplus.rs`).
+    pub voters: Option<usize>,
 }
 
 /// A member, as another one sees it.

@@ -236,6 +236,12 @@ impl<S: StateMachine> Node<S> {
         Some(Job { number: running.seat.job, applier, saves: None, saved: None, entries: Vec::new(), done: Vec::new() })
     }
 
+    /// The header of a snapshot up to an applied entry; `None` if the log no longer has that entry.
+    #[cfg(feature = "driver")]
+    pub(crate) fn header_at(&self, index: LogIndex) -> Option<SnapshotHeader> {
+        self.core().filter(|core| core.log().id_at(index).is_some()).map(|core| header(&self.config.raft, core, index))
+    }
+
     /// The reason why the state machine cannot continue. The one of the settings speaks for those that are being restored.
     #[cfg(feature = "driver")]
     #[inline]

@@ -190,7 +190,8 @@ pub enum Refused {
     NotAllowed,
     /// A member could not read the command: it is one of another state machine, or newer than that member.
     #[error(
-        "not every member can read it: it is one of another state machine, or of a newer version; `squallctl status` shows the versions"
+        "not every member can read it: it is one of another state machine, or of a newer version; `squallctl status` shows the versions; \
+         upgrade the older members, and run `squallctl remove` for one that is lost for ever"
     )]
     Unreadable,
     /// The state machine has no room for the command. Clients of older releases hear [`Self::Busy`].

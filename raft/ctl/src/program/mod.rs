@@ -197,8 +197,9 @@ async fn refusal_of_snapshot(client: &Client, member: Option<Who>, failure: &Fai
     };
     let problems = Vec::from_iter(statuses.into_iter().flatten().flat_map(|status| status.problems));
     let of_kind = |kind| problems.iter().find(|problem| problem.kind == kind);
-    let reason = of_kind(ProblemKind::Snapshot).or_else(|| of_kind(ProblemKind::Upgrade))?;
-    Some(format!("the request was refused: {}", reason.text))
+    let reasons = [ProblemKind::Snapshot, ProblemKind::Upgrade].into_iter().filter_map(of_kind);
+    let reason = reasons.map(|problem| problem.text.clone()).reduce(|all, next| format!("{all}; {next}"))?;
+    Some(format!("the request was refused: {reason}"))
 }
 
 /// Waits for a call, and says now and then what the cluster is doing.

@@ -25,6 +25,9 @@ pub(super) fn of_members(census: &Census) -> Vec<String> {
     let mut problems = Vec::from_iter((!has_leader).then(|| "no member leads".to_owned()));
     for Row { id, status, .. } in census.rows() {
         match status {
+            Err(why) if has_leader => problems.push(format!(
+                "node {id} does not answer: {why}; start it, or if it is lost for ever, run `squallctl remove {id}`"
+            )),
             Err(why) => problems.push(format!("node {id} does not answer: {why}")),
             Ok(Status { halted: Some(reason), .. }) => problems.push(reason.clone()),
             Ok(status) => {

@@ -2,6 +2,7 @@
 //!
 //! A member refuses a snapshot during an upgrade, and if its state cannot be decoded again. Older releases do not check a large
 //! state. So they are asked last, and not at all if another member may have found the state unreadable.
+//! If only an upgrade is in the way, a member exports its state without writing a snapshot (`requests/exports.rs`).
 //!
 //! Not here: the bytes of a backup ([`super::backup`]).
 
@@ -13,7 +14,8 @@ use crate::server::cluster::{ClusterClient, Failure};
 use crate::server::compiled::Boxed;
 use crate::server::env::Env;
 use crate::status::{Kind, ProblemKind, Status};
-use crate::types::{LogIndex, NodeId};
+use crate::store::snapshot::SnapshotHeader;
+use crate::types::{LogId, LogIndex, NodeId};
 
 /// The time between two looks at a member's progress.
 const LOOK_NS: u64 = 100_000_000;
@@ -34,6 +36,7 @@ impl<E: Env> ClusterClient<E> {
             members.retain(|member| !odd.contains(&member.id));
             members.sort_by_key(|member| (member.id != leader.id, member.lag));
             let (mut first_failure, mut unchecked, mut is_in_doubt) = (None, Vec::new(), false);
+            let mut upgraded = Vec::new();
             for member in members {
                 let status = if member.id == leader.id { Ok(leader.clone()) } else { self.status(member.id).await };
                 let Some(status) = status.ok().filter(|status| status.role.is_some()) else { continue };
@@ -53,6 +56,7 @@ impl<E: Env> ClusterClient<E> {
                 match taken {
                     Ok(status) => return Ok(status),
                     Err(failure) => {
+                        upgraded.extend((failure == NO_SNAPSHOT && is_held_by_upgrade(&status)).then_some(member.id));
                         is_in_doubt |= may_be_unreadable(&status, &failure);
                         first_failure.get_or_insert(failure);
                     }
@@ -63,6 +67,13 @@ impl<E: Env> ClusterClient<E> {
                     Ok(status) => return Ok(status),
                     Err(failure) => first_failure.get_or_insert(failure),
                 };
+            }
+            // Exports come last, because the older program cannot restore them.
+            for node in upgraded {
+                match self.export_including(node, leader.applied_index).await {
+                    Ok(status) => return Ok(status),
+                    Err(failure) => first_failure = Some(failure),
+                }
             }
             Err(first_failure.unwrap_or(NO_SNAPSHOT))
         })
@@ -115,6 +126,20 @@ impl<E: Env> ClusterClient<E> {
         }
     }
 
+    /// Lets a member export a state that includes an entry. Returns its status, with the export as its snapshot.
+    async fn export_including(&self, node: NodeId, index: LogIndex) -> Result<Status, Failure> {
+        let export = async {
+            let status = self.status_when(node, |_| true).await;
+            let header = self.within(Duration::MAX).read_snapshot(node, LogId::new(0, index.0), 0).await?;
+            Ok(Status { snapshot: SnapshotHeader::decode(&header).or(Err(NO_SNAPSHOT))?.last, ..status })
+        };
+        tokio::select! {
+            biased;
+            exported = export => exported,
+            failure = self.stalled(node, index) => Err(failure),
+        }
+    }
+
     /// Waits until a member's status meets a condition. The caller sets the deadline.
     async fn status_when(&self, node: NodeId, is_met: impl Fn(&Status) -> bool) -> Status {
         loop {
@@ -156,6 +181,11 @@ impl<E: Env> ClusterClient<E> {
 /// The releases that decode each snapshot are those whose handles tell the number of their start.
 const fn checks_snapshots(status: &Status) -> bool {
     status.start.is_some()
+}
+
+/// A state may also wait for the second format, which only the problem shows.
+fn is_held_by_upgrade(status: &Status) -> bool {
+    status.version > status.cluster_version || status.problems.iter().any(|problem| problem.kind == ProblemKind::Upgrade)
 }
 
 /// Returns whether the state itself may be the reason why a member with this status has taken no snapshot.

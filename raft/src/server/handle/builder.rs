@@ -104,6 +104,7 @@ pub(super) struct Settings {
     pub advertise: Option<String>,
     pub list: Vec<String>,
     pub expected: Option<usize>,
+    pub voters: Option<usize>,
     pub may_found: bool,
     pub role: Role,
     pub cluster: Option<ClusterId>,
@@ -175,6 +176,7 @@ impl<M: Replicated> Builder<M> {
             advertise: None,
             list: Vec::new(),
             expected: None,
+            voters: None,
             may_found: true,
             role: Role::Voter,
             cluster: None,
@@ -221,6 +223,16 @@ impl<M: Replicated> Builder<M> {
     /// enough for [`Self::join`], such as a headless Service of Kubernetes. It must be more than half of the nodes that start.
     pub fn expect_nodes(mut self, nodes: usize) -> Self {
         self.settings.expected = Some(nodes);
+        self
+    }
+
+    /// The number of voters that the cluster should have, with its witnesses. Give all members the same one.
+    ///
+    /// With more voters, the leader removes one that has been silent for 10.6 s, which grows with the election timeout.
+    /// So a new machine may start before an old one stops. With fewer voters, a joining node replaces only a member that had its
+    /// address. By default the voters never become fewer by themselves, and each joining node may replace a silent one.
+    pub fn voters(mut self, voters: usize) -> Self {
+        self.settings.voters = Some(voters);
         self
     }
 

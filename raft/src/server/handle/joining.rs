@@ -16,6 +16,7 @@ use super::patience::{Patience, is_at_work};
 use super::succession::{Absent, Joiner, Occupant};
 use super::{BuildError, Consistency, Role, Untyped, nanos};
 use crate::membership::{Change, ChangeError, Configuration};
+use crate::node::request::Refused;
 use crate::server::cluster::Failure;
 use crate::server::connecting::backoff::Backoff;
 use crate::server::connecting::probe::member_at;
@@ -98,6 +99,7 @@ impl<E: Env> Untyped<E> {
                 Ok(()) => return Ok(()),
                 Err(Wait::Failed(Failure::Halted(halted))) => return Err(BuildError::Halted(halted)),
                 Err(Wait::Failed(Failure::Removed)) => return Err(BuildError::Removed),
+                Err(Wait::Failed(Failure::Refused(Refused::Unreadable))) => return Err(too_old(&self.inner.status())),
                 Err(Wait::Failed(refused @ Failure::Refused(_))) => return Err(BuildError::Join(refused.to_string())),
                 Err(why) => hasty.examine(why, &mut seen).await,
             };
@@ -185,7 +187,9 @@ impl<E: Env> Untyped<E> {
         let gets_vote = join.role == Role::Voter && !members.is_voter(me);
         let is_missed = |member: &Absent| member.kind != Kind::Learner && member.silent_for >= join.silence;
         let has_full_list = gets_vote && absent.iter().any(is_missed) && self.is_full(join.list, &leader, &absent).await;
-        let leaving = Joiner { gets_vote, has_full_list, silence: join.silence }.succeeds(&absent).map_err(Wait::Silent)?;
+        let is_growth = self.inner.status().gossip.voters.is_some_and(|wanted| members.voters().len() < wanted);
+        let leaving =
+            Joiner { gets_vote, is_growth, has_full_list, silence: join.silence }.succeeds(&absent).map_err(Wait::Silent)?;
         if !gets_vote && leaving.is_empty() && members.address(me) == Some(&self.inner.address) {
             return Ok(());
         }
@@ -252,6 +256,14 @@ impl<E: Env> Untyped<E> {
         }
         found.len() >= voters_among(&leader.members)
     }
+}
+
+fn too_old(own: &Status) -> BuildError {
+    BuildError::Contradiction(format!(
+        "cluster {}: found data of a newer version, expected at most {}, the version of this program; upgrade this node",
+        own.cluster,
+        own.version.unwrap_or_default()
+    ))
 }
 
 fn voters_among(members: &[Member]) -> usize {

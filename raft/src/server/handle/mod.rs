@@ -30,6 +30,7 @@ mod removal;
 mod rivals;
 mod starting;
 mod succession;
+mod surplus;
 mod survey;
 mod type_name;
 mod typed;

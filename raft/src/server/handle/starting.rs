@@ -20,7 +20,7 @@ use super::joining::Join;
 use super::record::{self, Content, Record};
 use super::untyped::{Hooks, Inner, Owner, Untyped};
 use super::upkeep::Upkeep;
-use super::{BuildError, Builder, Consistency, Raft, Replicated, Role, health, nanos, rivals, survey};
+use super::{BuildError, Builder, Consistency, Raft, Replicated, Role, health, nanos, rivals, surplus, survey};
 use crate::applier::erased::AnyMachine;
 use crate::config::Config;
 use crate::membership::is_address;
@@ -199,6 +199,9 @@ impl Settings {
                 "expect_nodes: found {nodes}, expected 1, or up to {MEMBERS_MAX} with `join`"
             )));
         }
+        if let Some(voters) = self.voters.filter(|voters| !(1..=MEMBERS_MAX).contains(voters)) {
+            return Err(BuildError::Settings(format!("voters: found {voters}, expected 1 to {MEMBERS_MAX}")));
+        }
         if self.snapshot_interval.is_some_and(|interval| interval.is_zero()) {
             return Err(BuildError::Settings("snapshot_interval: found 0, expected a time".to_owned()));
         }
@@ -372,6 +375,7 @@ fn start<E: Env>(
             origin: record.origin,
             list: told.list,
             start: told.start,
+            voters: settings.voters,
             gate: Some(survey::gate(&hooks, env.clone())),
             space: hooks.space.clone(),
             awaits_epoch: Arc::new(AtomicBool::new(record.is_restored && !content.has_joined)),
@@ -415,8 +419,14 @@ fn start<E: Env>(
         let upkeep = Upkeep { list: settings.list.clone(), file, snapshot_interval, stops_when_removed };
         let (list, member) = (settings.list.clone(), Arc::clone(&inner));
         let upkeep = async move {
-            let folder = health::folder::watch(&member, scrub_rate);
-            tokio::join!(biased; upkeep.run(Arc::clone(&member)), health::watch(&member), rivals::watch(&member, &list), folder);
+            tokio::join!(
+                biased;
+                upkeep.run(Arc::clone(&member)),
+                health::watch(&member),
+                rivals::watch(&member, &list),
+                health::folder::watch(&member, scrub_rate),
+                surplus::watch(&member),
+            );
         };
         let owner = Owner { upkeep: env.spawn(upkeep), inner: Arc::clone(&inner) };
         let raft = Untyped { client: inner.client.clone(), inner, _owner: Some(Arc::new(Mutex::new(owner))) };

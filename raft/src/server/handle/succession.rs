@@ -16,6 +16,11 @@ use crate::types::NodeId;
 /// The time that a silent member has for a restart, beyond that of the elections.
 const RESTART: Duration = Duration::from_secs(10);
 
+/// The silence after which a member counts as lost, given the longest election timeout.
+pub(super) fn long_silence(scale: Scale) -> Duration {
+    Duration::from_nanos(scale.0).saturating_mul(2).saturating_add(scale.time(RESTART))
+}
+
 /// A member that the leader has not heard since the joining node caught up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Absent {
@@ -40,6 +45,8 @@ pub(super) enum Occupant {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Joiner {
     pub gets_vote: bool,
+    /// True if the cluster has fewer voters than [the setting](super::Builder::voters) of this node.
+    pub is_growth: bool,
     /// True if as many members answer at its list as the cluster has voters, and the list has no other address. The deployment then
     /// expects no silent voter back.
     pub has_full_list: bool,
@@ -50,7 +57,7 @@ pub(super) struct Joiner {
 impl Joiner {
     /// The longest silence for which a join waits.
     pub fn grace(self) -> Duration {
-        self.silence.saturating_mul(2).saturating_add(Scale(nanos(self.silence)).time(RESTART))
+        long_silence(Scale(nanos(self.silence)))
     }
 
     /// The members that leave, or one that the join must wait for.
@@ -71,6 +78,9 @@ impl Joiner {
         let voters = || voters.iter().copied();
         let enough = if self.has_full_list { self.silence.saturating_mul(2) } else { self.grace() };
         let former = voters().find(|voter| voter.at_its_address == Occupant::Joiner);
+        if self.is_growth {
+            return Ok(former);
+        }
         let gone = voters()
             .filter(|voter| voter.is_gone_for(enough) && !mutant!(J01))
             .max_by_key(|voter| (voter.kind == Kind::Voter, voter.silent_for));
@@ -93,7 +103,7 @@ mod tests {
     use super::*;
     use crate::status::Kind::{Learner, Voter, Witness};
 
-    const VOTER: Joiner = Joiner { gets_vote: true, has_full_list: false, silence: Duration::from_secs(1) };
+    const VOTER: Joiner = Joiner { gets_vote: true, is_growth: false, has_full_list: false, silence: Duration::from_secs(1) };
     const HERE: Occupant = Occupant::Joiner;
 
     /// Each member's id is its position. Its silence is in seconds.
@@ -119,6 +129,13 @@ mod tests {
     #[test]
     fn a_voter_that_answers_at_its_address_stays() {
         assert_eq!([11, 99].map(|span| leaving(VOTER, &[(Voter, span, Itself)])), [Err(0), Ok(vec![])]);
+    }
+
+    #[test]
+    fn growth_replaces_only_the_former_member_of_its_address() {
+        let grows = Joiner { is_growth: true, ..VOTER };
+        assert_eq!(leaving(grows, &[(Voter, 99, Neither), (Voter, 0, Neither), (Learner, 99, Neither)]), Ok(vec![]));
+        assert_eq!(leaving(grows, &[(Voter, 99, Neither), (Voter, 1, HERE)]), Ok(vec![1]));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 //! The driver carries bytes. A [handle](crate::server::handle) knows their types, and tells the driver what it needs through a [`Gate`].
 //! Not here: how members learn each other's versions (`handle/survey`).
 
+use std::any::Any;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, RefUnwindSafe, catch_unwind};
 use std::sync::atomic::Ordering;
@@ -55,6 +56,19 @@ pub(in crate::server) trait Gate: fmt::Debug + Send + Sync + RefUnwindSafe {
         Passage::Open
     }
 
+    /// Called when this member has written a snapshot.
+    fn snapshot_taken(&self) {}
+
+    /// The version that a new member needs to read this member's data, if the first one is not enough.
+    fn needed_version(&self) -> Option<u32> {
+        None
+    }
+
+    /// Makes the next view of the state machine one for an [export](super::exports). Returns false if it has none.
+    fn prepare_export(&self, _machine: &dyn Any) -> bool {
+        false
+    }
+
     /// Returns whether the handle compares the states, in the place of the node's digests.
     fn compares_states(&self) -> bool {
         false
@@ -97,6 +111,9 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if self.profile.awaits_epoch.load(Ordering::Acquire) && matches!(reply_to, ReplyTo::Session(..)) {
             reply_to.send(Answer::Reply(Reply::Refused(Refused::NotReady), None));
             return None;
+        }
+        if let Request::Change(change) = request {
+            return self.check_newcomers(change, reply_to);
         }
         let passage = self.passage(&request);
         if passage == Passage::Open {

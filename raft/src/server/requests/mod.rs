@@ -3,6 +3,7 @@
 //! `connection` reads it from a client and checks the client's rights. `intake` accepts it, also from this process. `status` answers
 //! those that need no log, and `gate` refuses commands that a member could not read. The others are `waiting` until the node is
 //! free. `fence` then refuses those that need a leadership which is over. `answers` carries the results back that are `due`.
+//! `newcomers` refuses to add a program that is too old, and `exports` serves backups during an upgrade.
 //!
 //! Not here: the node's own checks (`node/intake.rs`), and the state machine's work ([`super::shared_node`]).
 
@@ -15,6 +16,10 @@ pub(super) mod status;
 pub(super) mod gate;
 
 pub(super) mod waiting;
+
+mod newcomers;
+
+mod exports;
 
 pub(super) mod fence;
 

@@ -10,6 +10,7 @@ use bytes::Bytes;
 use tokio::sync::Semaphore;
 
 use super::answers::{Answer, ReplyTo};
+use super::exports::Exports;
 use super::gate::Gate;
 use super::space::Space;
 use super::waiting::Asked;
@@ -57,6 +58,9 @@ pub(in crate::server) struct Profile {
     pub list: Option<u64>,
     /// The server fills it in. Its handshakes tell it to clients.
     pub scale: Scale,
+    /// See [`Builder::voters`](crate::Builder::voters).
+    pub voters: Option<usize>,
+    pub exports: Arc<Mutex<Exports>>,
     pub copy: Arc<Mutex<Option<CopyCall>>>,
     pub gate: Option<Arc<dyn Gate>>,
     pub space: Option<Arc<dyn Space>>,
@@ -110,6 +114,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         status.problems.extend(differing_digests(&status));
         status.problems.extend(state.node.core().filter(|core| core.lacks_state()).map(|_| lost_state(self.me)));
         self.profile.gate.iter().for_each(|gate| gate.add_to(&mut status));
+        status.gossip.voters = self.profile.voters;
         if let Some(reason) = state.halted {
             (status.halted, status.role, status.leader) = (Some(self.describe(&state, reason).to_string()), None, None);
         }
@@ -140,6 +145,9 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Shows a snapshot that was dropped as a problem, until there is a newer one.
     #[cold]
     pub(in crate::server) fn note_snapshot(&self, observation: &Observation) {
+        if matches!(observation, Observation::SnapshotTaken { .. }) {
+            self.profile.gate.iter().for_each(|gate| gate.snapshot_taken());
+        }
         let is_dropped = self.has_snapshots && !mutant!(P02) && matches!(observation, Observation::SnapshotDropped { .. });
         let problem = is_dropped.then(|| {
             let refusal = self.profile.gate.as_ref().and_then(|gate| gate.snapshot_refusal());
@@ -178,6 +186,10 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.env.spawn(async move {
             let env = this.env.disk_beside().unwrap_or_else(|| this.env.clone());
             let len = PIECE_BYTES.min(u64::from(this.limits.codec.message_bytes_max) / 2);
+            if let Some(reply) = this.read_export(last, offset, len) {
+                drop(place);
+                return reply_to.tell(reply, &this.room, &this.counters);
+            }
             let last = this.state().node.hold_for_backup(this.env.now(), last, offset, len);
             let turn = this.backups.turn.acquire().await;
             let streamed = this.state().node.read_stream(last, offset, len);

@@ -11,7 +11,7 @@ use std::sync::{Arc, MutexGuard};
 use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use super::{NodeState, SharedNode};
-use crate::applier::StateMachine;
+use crate::applier::{Applier, StateMachine};
 use crate::node::{Job, Node};
 use crate::server::env::Env;
 use crate::types::LogIndex;
@@ -75,13 +75,22 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         query: Q,
         read: fn(&S, Q) -> R,
     ) -> Result<Lent<R>, Q> {
+        self.read_applier(query, move |applier, query| read(applier.machine(), query))
+    }
+
+    /// Like [`Self::read_beside`], with the sessions.
+    pub(in crate::server) fn read_applier<Q: Send + 'static, R: Send + 'static>(
+        &self,
+        query: Q,
+        read: impl FnOnce(&Applier<S>, Q) -> R + Send + 'static,
+    ) -> Result<Lent<R>, Q> {
         let state = &mut *self.state();
         let has_state = state.halted.is_none() && state.node.applier().is_some_and(|applier| applier.witness().is_none());
         let Some(this) = self.this.upgrade().filter(|_| has_state) else { return Err(query) };
         let Some(job) = state.node.take_for_reading() else { return Err(query) };
         let (done, result) = oneshot::channel();
         self.env.work(0..0, move || {
-            let result = (job.applier().applied(), catch_unwind(AssertUnwindSafe(|| read(job.applier().machine(), query))));
+            let result = (job.applier().applied(), catch_unwind(AssertUnwindSafe(|| read(job.applier(), query))));
             let _told = this.tell_of_panic();
             let mut state = this.give_back(Ok(Some(job)));
             this.carry_out(this.env.now(), &mut state);

@@ -44,6 +44,9 @@ pub(super) fn encode(status: &Status) -> Bytes {
     to.number(status.gossip.writes_second_format.into());
     number(to, status.gossip.compare_at.map(|index| index.0));
     to.optional(status.gossip.sample, |to, (index, fingerprint)| _ = to.number(index.0).number(fingerprint));
+    if let Some(voters) = status.gossip.voters {
+        number(to, Some(voters as u64));
+    }
     fields.into_bytes().into()
 }
 
@@ -94,6 +97,7 @@ fn decode_rest(from: &mut Reader, status: Status) -> Option<Status> {
             writes_second_format: from.number()? != 0,
             compare_at: from.optional(Reader::number)?.map(LogIndex),
             sample: from.optional(|from| Some((LogIndex(from.number()?), from.number()?)))?,
+            voters: if from.is_at_end() { None } else { from.optional(|from| from.number()?.try_into().ok())? },
         },
         ..status
     })
@@ -151,18 +155,25 @@ mod tests {
                 halted: Some("halted".into()),
                 ..Status::default()
             };
-            let status = Status {
+            let mut status = Status {
                 problems: ProblemKind::ALL.iter().map(|&kind| Problem { kind, text: kind.name().into() }).collect(),
                 version: Some(15),
                 cluster_version: Some(16),
                 origin: Some(17),
                 start: Some(18),
-                gossip: Gossip { writes_second_format: true, compare_at: Some(LogIndex(19)), sample: Some((LogIndex(20), 21)) },
+                gossip: Gossip {
+                    writes_second_format: true,
+                    compare_at: Some(LogIndex(19)),
+                    sample: Some((LogIndex(20), 21)),
+                    voters: None,
+                },
                 ..older.clone()
             };
             let bytes = encode(&status);
             assert_eq!(Vec::from_iter((0..bytes.len()).filter_map(|len| decode(bytes.slice(..len)))), [older]);
-            assert_eq!(decode(bytes), Some(status));
+            assert_eq!(decode(bytes).as_ref(), Some(&status));
+            status.gossip.voters = Some(22);
+            assert_eq!(decode(encode(&status)), Some(status));
         }
     }
 }

@@ -3,13 +3,14 @@
 use serde::{Deserialize, Serialize};
 use squall_raft::node::request::Refused;
 use squall_raft::server::HaltCause;
+use squall_raft::server::handle::restore;
 use squall_raft::status::ProblemKind;
-use squall_raft::{Applying, BuildError, Failure, Machine, Raft};
+use squall_raft::{Applying, BuildError, Failure, Folder, Machine, Raft};
 
 use crate::handle::errors::cause_of_halt;
 use crate::handle::hosts::{Host, LIST, LONG, assert_says, hosts, three};
 use crate::handle::values::problem;
-use crate::kit::until;
+use crate::kit::{until, unused_path};
 
 #[derive(Default, Serialize, Deserialize)]
 #[serde(rename = "Sum")]
@@ -146,6 +147,65 @@ async fn a_snapshot_that_has_waited_is_taken_when_the_older_member_is_gone() {
     assert_eq!(new.status().snapshot.index.0, 0);
     new.remove(old.id()).await.unwrap();
     until("that it is taken", || new.status().snapshot.index.0 > 100 && new.status().problems.is_empty()).await;
+}
+
+#[tokio::test]
+async fn a_cluster_without_voters_is_refused() {
+    let [host] = hosts();
+    assert_says(host.builder::<Old>().voters(0).start().await.unwrap_err(), "voters: found 0, expected 1 to");
+}
+
+#[tokio::test]
+async fn a_program_that_is_too_old_is_refused_before_it_joins() {
+    for has_snapshot in [false, true] {
+        let [a, b] = hosts();
+        let new = a.start::<New<2>>(&[]).await;
+        new.apply(if has_snapshot { ADD_ONE } else { Command::Reset }).await.unwrap();
+        if has_snapshot {
+            new.snapshot().await.unwrap();
+        }
+        let refusal = b.builder::<Old>().join("a:1").start().await.unwrap_err();
+        assert_says(refusal, "found data of a newer version, expected at most 1");
+        assert_eq!(new.members().await.unwrap().len(), 1);
+        assert_eq!(b.start::<New<2>>(&["a:1"]).await.members().await.unwrap().len(), 2);
+    }
+}
+
+#[tokio::test]
+async fn a_dead_old_voter_stops_no_backup_and_the_way_back_stays_open() {
+    let hosts = hosts::<3>();
+    let old = three::<Old>(&hosts).await;
+    let command = format!("`squallctl remove {} --at a:1`", old[2].id());
+    for member in old {
+        member.shutdown().await.unwrap();
+    }
+    let (a, b) = tokio::join!(hosts[0].start::<New<2>>(&LIST), hosts[1].start::<New<2>>(&LIST));
+    until("that the status gives the command", || problem(&a, ProblemKind::Upgrade).contains(&command)).await;
+
+    // The first backup outlasts more later ones than a member keeps.
+    a.apply(ADD_ONE).await.unwrap();
+    let client = hosts[0].client().await;
+    let (mut first, mut bytes) = (client.backup().await.unwrap(), Vec::new());
+    for _ in 0..3 {
+        let written = a.apply(ADD_ONE).await.unwrap().index;
+        let mut later = client.backup().await.unwrap();
+        assert!(later.index() >= written);
+        while later.next().await.unwrap().is_some() {}
+    }
+    while let Some(piece) = first.next().await.unwrap() {
+        bytes.extend(piece);
+    }
+    let path = unused_path("exported");
+    restore(&bytes[..], Folder::open(&path).unwrap()).unwrap();
+    assert_eq!(Raft::<New<2>>::builder(&path).start().await.unwrap().within(LONG).read(|state| state.sum).await, Ok(1));
+
+    assert_says(a.apply(Command::Reset).await.unwrap_err(), "`squallctl remove`");
+    for member in [a, b] {
+        member.shutdown().await.unwrap();
+    }
+    for member in &three::<Old>(&hosts).await {
+        assert_eq!(member.read(|state| state.sum).await, Ok(4));
+    }
 }
 
 /// The follower sees no reason to refuse the command, because the version was not raised.

@@ -2,6 +2,7 @@
 //!
 //! Not here: the decisions behind them ([`super::levels`], [`super::states`]).
 
+use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, RefUnwindSafe, catch_unwind};
@@ -29,9 +30,15 @@ pub trait Surveyed {
     /// The board of its member.
     fn board(&self) -> &Arc<Board>;
 
+    /// Lets the next view have the state even during an upgrade.
+    fn prepare_export(&self);
+
     /// Offers the board a sample, if the state is still that of the entry `at`. The state includes no entry after `applied`.
     fn sample(&self, at: LogIndex, applied: LogIndex);
 }
+
+/// Finds the state machine with types in that of the driver.
+type Downcast = fn(&dyn Any) -> Option<&dyn Surveyed>;
 
 /// The shared facts. An ordinary command only reads atomics here.
 pub struct Board {
@@ -41,7 +48,7 @@ pub struct Board {
     name_tag: AtomicU32,
     level_of: fn(&[u8]) -> Option<Level>,
     to_first_format: fn(&mut Bytes),
-    /// The highest level of any command or snapshot that this member has read. Every member needs it, so it is always allowed.
+    /// The highest level of any command or snapshot that this member has. Every member needs it, so it is always allowed.
     used: (AtomicU32, AtomicBool),
     /// The entry at which a sample is wanted, or 0.
     sample_due: AtomicU64,
@@ -49,6 +56,7 @@ pub struct Board {
     pub(super) facts: Mutex<Facts>,
     /// Notified when a request waits for the next round.
     pub(super) hurry: Notify,
+    pub(super) surveyed: OnceLock<Downcast>,
     pub(super) clock: OnceLock<Box<dyn Fn() -> LocalTime + Send + Sync>>,
 }
 
@@ -100,6 +108,7 @@ impl Board {
             is_encoding: AtomicBool::new(false),
             facts: Mutex::default(),
             hurry: Notify::new(),
+            surveyed: OnceLock::new(),
             clock: OnceLock::new(),
         }
     }
@@ -206,6 +215,18 @@ impl Gate for Board {
         if self.allows(Level::new(self.own.version, false)) || mutant!(U05) { Passage::Open } else { Passage::TooNew }
     }
 
+    fn snapshot_taken(&self) {
+        self.note_use(Level::new(self.own.version, false));
+    }
+
+    fn needed_version(&self) -> Option<u32> {
+        Some(self.used().version).filter(|version| *version > Level::FIRST.version)
+    }
+
+    fn prepare_export(&self, machine: &dyn Any) -> bool {
+        self.surveyed.get().and_then(|surveyed| surveyed(machine)).inspect(|typed| typed.prepare_export()).is_some()
+    }
+
     fn compares_states(&self) -> bool {
         true
     }
@@ -235,7 +256,7 @@ impl Gate for Board {
         let level = self.level();
         let Facts { compare_at, sample, ref differing, .. } = *lock(&self.facts);
         (status.version, status.cluster_version) = (Some(self.own.version), Some(level.version));
-        status.gossip = Gossip { writes_second_format: level.format == Format::Second, compare_at, sample };
+        status.gossip = Gossip { writes_second_format: level.format == Format::Second, compare_at, sample, ..status.gossip };
         status.members.iter_mut().for_each(|member| member.differs_at = differing.get(&member.id).copied());
         if self.is_encoding.load(Relaxed) {
             status.snapshot_bytes_done.get_or_insert(0);

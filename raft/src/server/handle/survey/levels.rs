@@ -1,12 +1,16 @@
 //! Decides the version and the format that a member may write.
 //!
 //! The level rises when all members have told a higher one in one round, or when another member has seen that. So a member that is
-//! down stops an upgrade, but not a cluster that has finished one. The level falls again if a member goes back.
+//! down stops an upgrade, but not a cluster that has finished one. The level falls again if a member goes back. A learner that
+//! has been silent for long does not count: no quorum needs it, so it may halt when it returns.
 //!
 //! Not here: the floor that written commands and snapshots set ([`super::board`]).
 
+use std::time::Duration;
+
 use crate::checksum::crc32c;
 use crate::server::handle::encoding::Format;
+use crate::status::{Kind, Status};
 use crate::types::NodeId;
 
 /// The demands of a command or a snapshot on its reader, or the most that a reader can meet.
@@ -70,10 +74,19 @@ pub(super) fn agree(before: Level, own: Level, others: &[Told], has_all: bool) -
     others.iter().filter_map(|other| other.writes).fold(before, Level::max).min(readable)
 }
 
-/// Names the members that keep a level from being written, if there are any.
-pub(super) fn obstacles(wanted: Level, others: &[Told]) -> Option<String> {
+/// The learners that a leader has not heard for so long, and that have not answered as running in this round.
+pub(super) fn lost_learners(leader: &Status, heard: &[Status], long_silence: Duration) -> Vec<NodeId> {
+    let runs = |id: &NodeId| heard.iter().any(|status| status.id == *id && status.halted.is_none());
+    let silent = leader.members.iter().filter(|member| member.kind == Kind::Learner && member.last_contact >= Some(long_silence));
+    silent.map(|member| member.id).filter(|id| !runs(id)).collect()
+}
+
+/// Names the members that keep a level from being written, if there are any. `at` is the address of this member.
+pub(super) fn obstacles(wanted: Level, others: &[Told], at: &str) -> Option<String> {
     let obstacle = |&Told { id, reads, writes }: &Told| match reads.filter(|_| writes.is_some()) {
-        None => Some(format!("node {id} does not tell its version")),
+        None => Some(format!(
+            "node {id} does not tell its version (start it, or if it is lost for ever, run `squallctl remove {id} --at {at}`)"
+        )),
         Some(reads) if reads.version < wanted.version => Some(format!("node {id} runs version {}", reads.version)),
         Some(reads) => (!reads.covers(wanted)).then(|| format!("node {id} runs an older release of Squall")),
     };
@@ -109,7 +122,7 @@ mod tests {
         assert_eq!(agree(TWO, TWO, &[answers(TWO, TWO), silent(Some(ONE))], true), ONE);
         let older = [answers(Level::new(3, false), Level::FIRST)];
         assert_eq!(agree(TWO, TWO, &older, true), Level::new(2, false));
-        assert_eq!(obstacles(TWO, &older).as_deref(), Some("node 2 runs an older release of Squall"));
+        assert_eq!(obstacles(TWO, &older, "a:1").as_deref(), Some("node 2 runs an older release of Squall"));
     }
 
     #[test]

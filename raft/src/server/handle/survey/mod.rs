@@ -18,10 +18,11 @@ use tokio::sync::oneshot;
 
 pub(super) use self::board::{Board, Sample, Surveyed};
 pub(super) use self::levels::Level;
-use self::levels::{agree, obstacles};
+use self::levels::{agree, lost_learners, obstacles};
 use self::peers::Peers;
 use self::states::{Findings, Planner};
 use super::driver::Read;
+use super::succession::long_silence;
 use super::untyped::{Hooks, Inner};
 use crate::node::request::{Reply, Request};
 use crate::observation::Observation;
@@ -51,6 +52,7 @@ pub(super) fn gate<E: Env>(hooks: &Hooks<E>, env: E) -> Arc<dyn Gate> {
     let Some(board) = &hooks.board else { return Arc::new(hooks.can_read) };
     lock(&board.facts).agreed = Some(board.used());
     board.clock.get_or_init(|| Box::new(move || env.now()));
+    board.surveyed.get_or_init(|| hooks.surveyed);
     board.doubt_members();
     Arc::<Board>::clone(board)
 }
@@ -97,19 +99,26 @@ impl<E: Env> Survey<E> {
         loop {
             let doubts = lock(&board.facts).doubts;
             let own = inner.status();
-            let (heard, told) = peers.ask(&inner.env, &own, board.used().version, inner.scale).await;
+            let (heard, mut told) = peers.ask(&inner.env, &own, board.used().version, inner.scale).await;
             // A member that catches up goes through the members of the past. One that has joined and is alone has all entries.
             let has_all = leader(&own, &heard)
                 .map_or(inner.has_joined() && told.is_empty() && own.member(own.id).is_some(), |leader| {
                     leader.members.iter().all(|member| own.member(member.id).is_some())
                 });
+            for lost in
+                leader(&own, &heard).into_iter().flat_map(|leader| lost_learners(leader, &heard, long_silence(inner.scale)))
+            {
+                // The next leader counts the silence anew, and the learner's last version must not lower the level then.
+                peers.forget_level(lost);
+                told.retain(|other| other.id != lost);
+            }
             let level = agree(board.level(), board.own, &told, has_all);
             let wanted = {
                 let facts = &mut *lock(&board.facts);
                 (facts.agreed, facts.doubts) = (Some(level), facts.doubts - doubts);
                 Level::new(board.own.version, facts.wants_second_format)
             };
-            let problem = obstacles(wanted, &told).filter(|_| !board.level().covers(wanted)).map(|obstacles| {
+            let problem = obstacles(wanted, &told, &inner.address).filter(|_| !board.level().covers(wanted)).map(|obstacles| {
                 format!("an upgrade is not finished, so newer commands are refused and newer snapshots wait: {obstacles}")
             });
             self.note(ProblemKind::Upgrade, problem.filter(|_| !mutant!(P08)));

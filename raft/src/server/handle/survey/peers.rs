@@ -29,6 +29,10 @@ pub(super) struct Peer<E: Env> {
 }
 
 impl<E: Env> Peers<E> {
+    pub fn forget_level(&mut self, id: NodeId) {
+        self.0.entry(id).and_modify(|peer| peer.reads = None);
+    }
+
     /// Asks all at the same time. Every member is known to read the version `used`.
     pub async fn ask(&mut self, env: &E, own: &Status, used: u32, scale: Scale) -> (Vec<Status>, Vec<Told>) {
         let (mut before, mut pending) = (std::mem::take(&mut self.0), Vec::new());

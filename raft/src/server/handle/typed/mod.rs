@@ -98,6 +98,8 @@ pub struct Typed<M> {
     digest: u64,
     /// An entry after which no command was applied, if one is known.
     unchanged_since: Cell<Option<LogIndex>>,
+    /// True if the next view is for a backup only, so that no other member must read it.
+    exports: Cell<bool>,
     shared: Arc<Shared<M>>,
 }
 
@@ -173,6 +175,7 @@ impl<M: Machine> Typed<M> {
             restoring: None,
             digest: 0,
             unchanged_since: Cell::new(None),
+            exports: Cell::new(false),
             shared,
         }
     }
@@ -278,7 +281,10 @@ impl<M: Machine> StateMachine for Typed<M> {
         view.digest = self.digest;
         let Some(state) = self.state() else { return view };
         // After a refusal the view stays empty, so the node drops the snapshot and keeps its log.
-        if board.allow_snapshot(Ok(Format::First)) {
+        if self.exports.take() {
+            let _encoding = board.encoding();
+            view.encoded = encode_checked(state, Vec::new()).unwrap_or_default();
+        } else if board.allow_snapshot(Ok(Format::First)) {
             let _encoding = board.encoding();
             view.pieces = Pieces::of(state, &self.shared.trust, board).map(Arc::new);
             if let Some(pieces) = view.pieces.as_ref().map(Arc::downgrade) {
@@ -343,6 +349,10 @@ impl<M: Machine> StateMachine for Typed<M> {
 impl<M: Machine> Surveyed for Typed<M> {
     fn board(&self) -> &Arc<Board> {
         &self.shared.board
+    }
+
+    fn prepare_export(&self) {
+        self.exports.set(true);
     }
 
     fn sample(&self, at: LogIndex, applied: LogIndex) {
