@@ -44,6 +44,10 @@ pub struct Deployment {
     pub keep_running: bool,
     pub log_store: bool,
     pub snapshot_store: bool,
+    pub counts_voters: bool,
+    pub surge: bool,
+    pub hasty: bool,
+    pub stale: bool,
     /// True if the plan has an `Upgrade`, so that members begin with the old version.
     pub begins_old: bool,
 }
@@ -75,6 +79,10 @@ fn deployment(plan: &Plan, what: &What) -> Option<Deployment> {
         keep_running,
         log_store,
         snapshot_store,
+        counts_voters,
+        surge,
+        hasty,
+        stale,
     } = what
     else {
         return None;
@@ -94,6 +102,10 @@ fn deployment(plan: &Plan, what: &What) -> Option<Deployment> {
         keep_running: keep_running.low,
         log_store: log_store.low,
         snapshot_store: snapshot_store.low,
+        counts_voters: counts_voters.low,
+        surge: surge.low,
+        hasty: hasty.low,
+        stale: stale.low,
         begins_old: plan.faults.iter().any(|fault| matches!(fault.what, What::Upgrade(_))),
     })
 }

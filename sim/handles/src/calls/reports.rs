@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use squall_raft::hash_encoding::{HashEncode, Sink};
+use squall_raft::node::request::Refused;
 use squall_raft::process::Effect;
 use squall_raft::server::cluster::Reading;
 use squall_raft::status::Member;
@@ -146,6 +147,10 @@ impl Invocation {
 }
 
 impl Return {
+    pub fn is_refused_backup(&self) -> bool {
+        self.call.promise() == Promise::Backup && self.failure() == Some(&Failure::Refused(Refused::NoSnapshot))
+    }
+
     pub fn found(&self) -> Option<&Found> {
         self.result.as_ref()?.as_ref().ok()
     }

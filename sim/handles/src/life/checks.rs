@@ -43,7 +43,12 @@ fn has_clock_jumped(cx: &Cx<'_>) -> bool {
     cx.faults().struck.iter().any(|struck| matches!(cx.plan.faults[struck.fault].what, What::ClockJump { .. }))
 }
 
-const fn is_crash(what: &What) -> bool {
+/// Returns whether a fault may have kept a member silent for long.
+pub(super) fn may_be_silent(cx: &Cx<'_>) -> bool {
+    has_clock_jumped(cx) || cx.faults().struck.first().is_some_and(|it| it.at_ns + SILENCE_NS <= cx.now_ns())
+}
+
+pub(super) const fn is_crash(what: &What) -> bool {
     matches!(what, What::Kill(_) | What::PowerLoss(_) | What::RestoreBackup { .. })
 }
 
@@ -57,8 +62,9 @@ impl Life {
                 News::Serves => self.serves(cx, machine),
                 News::Admits(member) => self.admitted(cx, machine, member),
                 News::BackedUp(end) => self.backed_up(cx, &end),
+                News::BackupRefused(took_ns) => self.backup_refused(cx, took_ns),
                 News::ExitsAsLeader => self.left_as_leader(cx, machine),
-                News::Changed(members) => self.changed(cx, &members[0], &members[1]),
+                News::Changed(members) => self.changed(cx, machine, &members[0], &members[1]),
             }
         }
     }
@@ -132,11 +138,19 @@ impl Life {
         self.site.slot_mut(machine).is_manual = false;
     }
 
+    /// The machine that has the folder of a member.
+    pub(super) fn holder(&self, cx: &Cx<'_>, id: NodeId) -> Option<u64> {
+        self.site.all().find(|machine| id_of(cx, *machine) == Some(id))
+    }
+
     /// Demands a cause for each part of a leader's change.
-    fn changed(&mut self, cx: &mut Cx<'_>, before: &Configuration, after: &Configuration) {
+    fn changed(&mut self, cx: &mut Cx<'_>, leader: u64, before: &Configuration, after: &Configuration) {
         self.changes.voters_max = self.changes.voters_max.max(after.members().len() - after.learners().len());
-        let may_be_silent =
-            has_clock_jumped(cx) || cx.faults().struck.first().is_some_and(|it| it.at_ns + SILENCE_NS <= cx.now_ns());
+        let (voters, shrinks) = (before.voters().len(), after.voters().len() < before.voters().len());
+        // The leader that has asked for a removal may have been deposed since.
+        let has_surplus = self.machines.iter().any(|it| it.launch.voters.is_some_and(|wanted| wanted < voters));
+        let promoted = after.voters().iter().filter(|id| !before.is_voter(**id)).find_map(|id| self.holder(cx, *id));
+        let grower = promoted.filter(|machine| self.machine(*machine).launch.voters > Some(voters));
         for id in before.members().into_iter().chain(after.members().into_iter().filter(|id| !before.contains(*id))) {
             let has_moved = before.address(id).zip(after.address(id)).is_some_and(|(old, new)| old != new);
             cx.judge.sight.marks.hit_if(has_moved, Mark::AddressChanged);
@@ -145,15 +159,23 @@ impl Life {
             if was == is || self.changes.touched.contains(&id) {
                 continue;
             }
-            let holder = self.site.all().find(|machine| id_of(cx, *machine) == Some(id));
+            let holder = self.holder(cx, id);
+            let is_for_growth = grower.is_some_and(|it| before.address(id).is_some_and(|at| !self.site.is_at(it, at)));
             let is_whole = holder.is_some_and(|machine| !is_damaged(cx, machine) && !self.is_impostor(machine));
             let wrong = match (is, holder.map(|machine| self.site.slot(machine))) {
-                _ if was == Place::Voter && after.voters().len() < before.voters().len() => "the voters become fewer",
-                (Place::Off, _) if is_whole && !may_be_silent => "it has its folder, and was not silent for long",
+                _ if was == Place::Voter && shrinks && !has_surplus => "the voters become fewer",
+                _ if was == Place::Voter && is_whole && is_for_growth => "the cluster has fewer voters than the new node wants",
+                _ if was == Place::Off && holder.is_some_and(|it| self.is_too_old_for(cx, it, leader)) => {
+                    "its program is too old"
+                }
+                (Place::Off, _) if is_whole && !may_be_silent(cx) => "it has its folder, and was not silent for long",
                 (Place::Voter | Place::Learner, Some(slot)) if slot.is_manual => "it must wait until it is added",
                 (Place::Voter, Some(slot)) if slot.place == Place::Learner => "it must stay a learner",
                 _ => {
-                    cx.judge.sight.marks.hit_if(was == Place::Voter, Mark::PlaceTaken);
+                    cx.judge
+                        .sight
+                        .marks
+                        .hit_if(was == Place::Voter, if shrinks { Mark::SurplusVoterLeft } else { Mark::PlaceTaken });
                     continue;
                 }
             };
@@ -218,6 +240,7 @@ impl Life {
         if is_behind && !has_clock_jumped(cx) && cx.judge.health.chart(machine).applied_ns + SECOND_NS / 2 > cx.now_ns() {
             fail(cx, "starts", format!("node {machine} gives its join up while it applies entries"));
         }
+        let is_too_old = self.may_be_too_old(machine) && exit.to_string().contains("expected at most");
         let (mark, is_final) = match (ended, error) {
             (Some(Failure::Stopped), _) if state.is_told_to_stop => (Mark::MemberShutDown, state.folder.removed_ns.is_some()),
             (Some(Failure::Removed), _) if is_removed && !launch.keep_running => (Mark::RemovedMemberStopped, true),
@@ -227,6 +250,8 @@ impl Life {
             {
                 (Mark::RemovedMemberStopped, true)
             }
+            (Some(Failure::Halted(_)), _) | (_, Some(BuildError::Halted(_))) if is_too_old => (Mark::OldProgramHalted, false),
+            (_, Some(BuildError::Contradiction(_))) if is_too_old => (Mark::OldProgramRefused, false),
             (_, Some(BuildError::Removed)) if is_removed => (Mark::RemovedMemberStopped, true),
             (_, Some(BuildError::Join(_))) if has_waited && kind != Kind::Joined => (Mark::JoinTimedOut, false),
             // The node has not found itself behind a name.
@@ -247,6 +272,9 @@ impl Life {
                 return false;
             }
         };
+        if is_too_old {
+            (self.site.slot_mut(machine).version, self.site.is_upgraded) = (NEW, true);
+        }
         let state = self.machine_mut(machine);
         state.is_told_to_stop &= mark != Mark::MemberShutDown;
         state.folder.refusals += u64::from(is_final);

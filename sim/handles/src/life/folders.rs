@@ -96,7 +96,7 @@ fn set_aside(cx: &Cx<'_>, machine: u64, fault: u32) -> (u32, Disk, Seat) {
 }
 
 /// Returns whether the other disks hold a quorum.
-fn is_spare(cx: &Cx<'_>, machine: u64) -> bool {
+pub(super) fn is_spare(cx: &Cx<'_>, machine: u64) -> bool {
     atlas::survives(&demands::voters(cx), |node| is_damaged(cx, node.0), NodeId(machine))
 }
 

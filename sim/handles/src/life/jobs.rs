@@ -1,4 +1,5 @@
 //! The operator's planned work. A job begins when the last one is done and all members serve, as the manual demands.
+//! A hasty operator does not wait for members that are down.
 //!
 //! Other faults do not wait for a job. Not here: the calls that follow ([`super::members`]), and new clusters ([`super::recovery`]).
 
@@ -85,10 +86,24 @@ impl Life {
             && self.unfinished(cx).is_none()
     }
 
+    /// Returns whether a hasty operator begins a job. Members may be down, but each must be able to return with its folder.
+    fn dares(&self, cx: &Cx<'_>, what: &What) -> bool {
+        let orphans = match what {
+            What::Restart(_) | What::Upgrade(_) | What::Rollback(_) => &self.changes.abandoned[..],
+            What::Revive(_) | What::Unmount(_) | What::Stranger(_) => return false,
+            _ => &[],
+        };
+        // The operator waits for a start that is in flight, or a rolling job would skip that machine.
+        let is_starting = |it: u64| !cx.judge.roster.seat(it).serves && !cx.faults().holds_down(it);
+        let can_return = |it: u64| !folders::is_damaged(cx, it) && self.machine(it).slips.is_idle();
+        self.site.wanted().into_iter().all(|it| can_return(it) && !is_starting(it)) && self.unfinished_but(cx, orphans).is_none()
+    }
+
     /// Members may also move while others join.
     fn may_begin(&self, cx: &Cx<'_>, job: &Job) -> bool {
-        if !matches!(cx.plan.faults[job.fault as usize].what, What::Move { .. }) {
-            return self.is_whole(cx);
+        let what = &cx.plan.faults[job.fault as usize].what;
+        if !matches!(what, What::Move { .. }) {
+            return self.is_whole(cx) || self.site.settings.hasty && self.dares(cx, what);
         }
         let is_ready = |it: u64| match self.machine(it).folder.kind {
             Kind::Joined => self.is_fit(cx, it) && self.must_serve(it) && self.machine(it).folder.removed_ns.is_none(),
@@ -117,7 +132,9 @@ impl Life {
             What::Scale { machines, manual, .. } => return self.scale(cx, machines.low, manual.low),
             What::Members(_) | What::Change { .. } | What::Ask { .. } => return self.rearrange(cx, &job),
             What::Upgrade(_) => job.machines.retain(|machine| self.site.slot(*machine).version == OLD),
-            What::Rollback(_) => job.machines.retain(|machine| self.site.slot(*machine).version == NEW && !self.site.is_upgraded),
+            What::Rollback(_) => {
+                job.machines.retain(|machine| self.site.slot(*machine).version == NEW && self.site.may_go_back())
+            }
             _ => {}
         }
         job.machines.retain(|machine| cx.judge.roster.seat(*machine).serves);
@@ -129,6 +146,9 @@ impl Life {
             What::Move { .. } => {}
             _ if job.machines.len() > 1 => self.waiting.push_front(Job { machines: job.machines.split_off(1), ..job.clone() }),
             _ => {}
+        }
+        if self.begin_surge(cx, first, what) {
+            return true;
         }
         if let What::Replace { manual, .. } = *what {
             // A join needs a quorum of the old members.
@@ -165,8 +185,8 @@ impl Life {
         let first = job.machines[0];
         match cx.plan.faults[job.fault as usize].what {
             What::Upgrade(_) => self.site.slot_mut(first).version = NEW,
-            What::Rollback(_) if !self.site.is_upgraded => {
-                self.site.slot_mut(first).version = OLD;
+            What::Rollback(_) if self.site.may_go_back() => {
+                self.site.go_back(first);
                 cx.judge.sight.marks.hit(Mark::RolledBack);
             }
             What::Move { reuse, .. } => self.give_addresses(cx, &job.machines, reuse.low),
@@ -236,13 +256,16 @@ impl Life {
     }
 
     /// Changes the intention for a machine. Returns false if it has that place, or is the last voter.
-    fn place(&mut self, cx: &mut Cx<'_>, machine: u64, place: Place, is_manual: bool) -> bool {
+    pub(super) fn place(&mut self, cx: &mut Cx<'_>, machine: u64, place: Place, is_manual: bool) -> bool {
         match (self.site.slot(machine).place, place) {
             (before, _) if before == place || before == Place::Leaving || self.site.voters() == [machine] => return false,
             (Place::Off, _) => {
                 self.site.install(machine, place, cx.now_ns(), &mut self.draws);
                 self.site.slot_mut(machine).is_manual = is_manual;
                 self.give_new_folder(cx, machine);
+                if self.site.is_upgraded && self.site.may_go_back() && !is_manual && self.draws.below(2) == 0 {
+                    self.site.go_back(machine);
+                }
             }
             (_, Place::Off) => {
                 self.site.slot_mut(machine).place = Place::Leaving;

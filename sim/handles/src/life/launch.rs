@@ -27,6 +27,7 @@ pub struct Launch {
     pub(crate) advertise: Option<String>,
     pub(crate) join: Vec<String>,
     pub(crate) expect_nodes: Option<usize>,
+    pub(crate) voters: Option<usize>,
     pub(crate) may_found: bool,
     pub(crate) at_new_address: bool,
     pub(crate) role: Role,
@@ -46,6 +47,7 @@ impl Launch {
         let mut builder = builder.trust_the_network().name(&self.name).listen(&self.listen).join(self.join.clone());
         builder = self.advertise.iter().fold(builder.may_found(self.may_found), Builder::advertise);
         builder = self.expect_nodes.into_iter().fold(builder, Builder::expect_nodes);
+        builder = self.voters.into_iter().fold(builder, Builder::voters);
         builder = self.cluster.into_iter().fold(builder, Builder::cluster);
         builder = self.join_within.into_iter().fold(builder, Builder::join_within);
         builder = self.snapshot_interval.into_iter().fold(builder, Builder::snapshot_interval);

@@ -6,7 +6,7 @@ use squall_raft::membership::{Change, Configuration};
 use squall_raft::server::cluster::Who;
 use squall_raft::types::NodeId;
 
-use super::checks::fail;
+use super::checks::{fail, may_be_silent};
 use super::folders::Kind;
 use super::jobs::Stage;
 use super::orders::{Answer, Call, Order, Reply};
@@ -24,6 +24,8 @@ pub(super) struct Changes {
     pub touched: Vec<NodeId>,
     /// The members that have lost their place, at any time.
     pub removed: Vec<NodeId>,
+    /// The members whose machines were switched off without a removal.
+    pub abandoned: Vec<NodeId>,
     /// The most voters that a leader has named.
     pub voters_max: usize,
     /// The machine that makes the first call of the present job, if its fault names one.
@@ -67,6 +69,11 @@ pub(super) fn place_in(members: &Configuration, id: NodeId) -> Place {
 impl Life {
     /// The first difference between the deployment and the intention, if there is one. A member may be down.
     pub(super) fn unfinished(&self, cx: &Cx<'_>) -> Option<String> {
+        self.unfinished_but(cx, &[])
+    }
+
+    /// Like [`Self::unfinished`], but these members may remain without a machine.
+    pub(super) fn unfinished_but(&self, cx: &Cx<'_>, orphans: &[NodeId]) -> Option<String> {
         let Some(members) = cx.judge.life.members().filter(|members| !members.is_joint()) else {
             return Some("the members are not settled".to_owned());
         };
@@ -84,7 +91,7 @@ impl Life {
             };
             return Some(format!("node {machine} {what}"));
         }
-        let (found, wanted) = (members.members().len(), self.site.wanted().len());
+        let (found, wanted) = (members.members().iter().filter(|id| !orphans.contains(id)).count(), self.site.wanted().len());
         if found != wanted {
             return Some(format!("the cluster has {found} members for {wanted} machines"));
         }
@@ -158,11 +165,13 @@ impl Life {
             return;
         };
         let is_reached = cx.judge.life.members().is_some_and(|now| goal.iter().all(|(id, place)| place_in(now, *id) == *place));
+        // A leader may have removed the same member as a surplus voter.
+        let may_be_surplus = self.site.settings.counts_voters && may_be_silent(cx) && matches!(goal[..], [(_, Place::Off)]);
         let what = match &reply.result {
             Some(Ok(Answer::Backup(backup))) => return self.keep_backup(cx, backup),
             Some(Ok(Answer::Member(id))) if *id != goal[0].0 => format!("has returned member {id}, and meant {}", goal[0].0),
             Some(Ok(_)) if !is_reached => "has succeeded, and no such change is committed".to_owned(),
-            Some(Err(failure)) if !failure.is_unknown() && is_only_cause && is_reached => {
+            Some(Err(failure)) if !failure.is_unknown() && is_only_cause && !may_be_surplus && is_reached => {
                 format!("has taken effect, and its failure denies that: {failure}")
             }
             _ => return,

@@ -7,6 +7,7 @@
 //! | [`site`], [`launch`] | the intention: machines, addresses, names and command lines |
 //! | [`jobs`] | planned work, one job at a time |
 //! | [`members`], [`orders`] | the calls that change the members |
+//! | [`upgrades`] | dead members and old programs in an upgrade |
 //! | [`recovery`] | restore and revival |
 //! | [`folders`] | lost folders, slips and strangers |
 //! | [`news`], [`checks`] | the reports that matter here, and their judgement |
@@ -23,6 +24,7 @@ mod problems;
 mod recovery;
 mod site;
 mod symptoms;
+mod upgrades;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -77,6 +79,8 @@ pub(super) struct Life {
     generation: u64,
     /// The last time at which a stranger could pass for the cluster with the data.
     rival_ns: Option<u64>,
+    /// The term and the members' entry with which only dead members have delayed an upgrade, and the time since when.
+    delayed: Option<((u64, u64), u64)>,
 }
 
 /// The state of a machine. [`Site`] has the intention for it.
@@ -168,7 +172,19 @@ impl Life {
         };
         let machines = (0..plan.nodes).map(machine).collect();
         let (waiting, stage, changes) = Default::default();
-        Self { service, site, machines, waiting, stage, changes, draws, cluster: None, generation: 0, rival_ns: None }
+        Self {
+            service,
+            site,
+            machines,
+            waiting,
+            stage,
+            changes,
+            draws,
+            cluster: None,
+            generation: 0,
+            rival_ns: None,
+            delayed: None,
+        }
     }
 
     /// True if the operator wants a member on this machine.
@@ -200,14 +216,18 @@ impl Life {
     }
 
     fn look(&mut self, cx: &mut Cx<'_>) {
+        self.watch_learners(cx);
         self.check_times(cx);
         self.check_problems(cx);
         self.check_memories(cx);
+        self.check_upgrade(cx);
         if self.site.is_wrong && (cx.now_ns() >= self.site.settings.wrong_until.0 || !cx.is_in_safety_phase()) {
             self.site.correct();
             self.site.all().for_each(|machine| self.restart(cx, machine));
         }
         self.tend_folders(cx);
+        self.end_surges(cx);
+        self.remove_orphans(cx);
         self.work(cx);
         self.change_members(cx);
         self.site.publish(cx.now_ns());

@@ -20,6 +20,8 @@ pub(super) enum News {
     TookSnapshot(LogId),
     Serves,
     BackedUp(Arc<calls::Return>),
+    /// A backup was refused after so many nanoseconds.
+    BackupRefused(u64),
     /// It hears a start of this member from now on.
     Admits(NodeId),
     /// It exits, and has led until now.
@@ -57,6 +59,7 @@ impl Inbox {
             (Report::Call(calls::Report::Returned(end)), _) if end.found().is_some_and(|found| !found.backup.is_empty()) => {
                 News::BackedUp(Arc::clone(end))
             }
+            (Report::Call(calls::Report::Returned(end)), _) if end.is_refused_backup() => News::BackupRefused(end.took_ns),
             (Report::Serves, _) => News::Serves,
             (Report::Exits(_), Some(_)) => News::ExitsAsLeader,
             (Report::Members(after, since), Some(before)) => {

@@ -49,7 +49,7 @@ fn struck_until(cx: &Cx<'_>, machine: Option<u64>, fits: fn(&What) -> bool) -> O
     there.filter(|struck| fits(&cx.plan.faults[struck.fault].what)).map(|struck| struck.ends_ns).max()
 }
 
-fn is_flaw(what: &What) -> bool {
+pub(super) fn is_flaw(what: &What) -> bool {
     matches!(what, What::Defect { kind, .. } if store::FLAWS.contains(kind))
 }
 
@@ -137,7 +137,8 @@ impl Life {
             }
             // A silent member may run any version.
             ProblemKind::Upgrade => {
-                (true, peers().any(|peer| self.machine(peer).launch.version < launch.version), has_one_version)
+                let is_awaited = |peer| self.machine(peer).launch.version < launch.version && !self.may_be_too_old(peer);
+                (true, peers().any(is_awaited), has_one_version)
             }
             ProblemKind::Diverged => {
                 let has_struck = struck_until(cx, None, is_flaw);

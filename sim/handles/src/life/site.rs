@@ -55,6 +55,8 @@ pub(super) struct Slot {
     /// True if its node waits to be added.
     pub is_manual: bool,
     pub version: u32,
+    /// The machine after whose join this one is switched off.
+    pub successor: Option<u64>,
     /// The numbers in its IP address and in its name. The name stays when the member moves.
     pub host: u64,
     name: u64,
@@ -69,6 +71,8 @@ pub(super) struct Site {
     pub is_wrong: bool,
     /// True once no machine had the old version. There is no way back then.
     pub is_upgraded: bool,
+    /// True once a machine has got the old version after that, or an old learner may have been left behind.
+    pub is_late: bool,
     pub fixed_id: Option<ClusterId>,
     slots: Vec<Slot>,
     /// The number of addresses that were given out.
@@ -96,6 +100,7 @@ impl Site {
             settings,
             is_wrong: settings.wrong_until.0 > 0,
             is_upgraded: !settings.begins_old,
+            is_late: false,
             fixed_id: Some(ClusterId(draws.between(1, 999))).filter(|_| settings.fixed_id),
             slots: (0..plan.nodes).map(|_| Slot::default()).collect(),
             hosts: 0,
@@ -140,6 +145,16 @@ impl Site {
 
     pub fn newest_version(&self) -> u32 {
         if self.is_upgraded || self.slots.iter().any(|slot| slot.version == NEW) { NEW } else { OLD }
+    }
+
+    /// Returns whether the operator would start the old version now.
+    pub const fn may_go_back(&self) -> bool {
+        !self.is_upgraded || self.settings.stale && self.settings.begins_old
+    }
+
+    pub fn go_back(&mut self, machine: u64) {
+        self.slot_mut(machine).version = OLD;
+        self.is_late |= self.is_upgraded;
     }
 
     /// Makes a machine a new one, with a name and an address that nobody has had.
@@ -218,6 +233,7 @@ impl Site {
             advertise: advertises.then(|| self.address(machine)),
             join,
             expect_nodes: (is_shared && !self.is_wrong).then_some(count),
+            voters: settings.counts_voters.then(|| self.voters().len()),
             may_found: !self.is_wrong || is_shared || has_uneven_lists,
             at_new_address: false,
             role: match slot.place {

@@ -9,6 +9,7 @@ use squall_raft::process::Effect;
 use squall_raft::status::{Problem, ProblemKind};
 use squall_raft::{LogIndex, NodeId, Status};
 
+use super::site::NEW;
 use crate::entropy::{Entropy, Owner};
 use crate::hooks::HandleHooks;
 use crate::host::Sim;
@@ -75,6 +76,8 @@ pub(super) struct Chart {
     pub panicked_at: Option<LogIndex>,
     /// The time at which it has last applied an entry.
     pub applied_ns: u64,
+    /// The time at which it has first applied a command of the built-in program's new version.
+    pub newer_ns: Option<u64>,
     /// The last entry that it has vouched for.
     pub promised: u64,
     /// For each kind of problem: whether its cause was surely there or surely gone at the last look, and since when.
@@ -112,7 +115,12 @@ impl Health {
                 chart.diverged_ns = has_diverged.then(|| chart.diverged_ns.unwrap_or(ns));
             }
             Report::Symptom(Symptom::Panics(index)) => chart.panicked_at = Some(index),
-            Report::Call(calls::Report::Effected(_)) => (chart.flaw, chart.knows_flaw) = (flaw, true),
+            Report::Call(calls::Report::Effected(ref effected)) => {
+                (chart.flaw, chart.knows_flaw) = (flaw, true);
+                // The version follows the checksum of the state machine's name.
+                let is_newer = effected.command.get(4..8) == Some(&NEW.to_le_bytes());
+                chart.newer_ns = chart.newer_ns.or(is_newer.then_some(ns));
+            }
             Report::Call(calls::Report::Tends { panics: true }) => {
                 (chart.tend_failed_ns, chart.tend_resumed_ns) = (Some(ns), None)
             }

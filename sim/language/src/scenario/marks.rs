@@ -165,6 +165,9 @@ marks! {
     ProblemNamed = "problem_named": "A handle's status still named a problem when the time for that was over.",
     RivalRefused = "rival_refused":
         "A handle halted or refused to start because of a copy of its folder, or another cluster.",
+    SurplusVoterLeft = "surplus_voter_left": "A leader removed a silent voter that `Builder::voters` does not need.",
+    OldProgramHalted = "old_program_halted": "A member with the old version halted at newer data.",
+    OldProgramRefused = "old_program_refused": "A node with the old version was refused before it joined.",
 }
 
 impl Mark {
@@ -228,6 +231,9 @@ impl Mark {
             | Self::BackupRestored
             | Self::ClusterRevived
             | Self::ProblemNamed
+            | Self::SurplusVoterLeft
+            | Self::OldProgramHalted
+            | Self::OldProgramRefused
             | Self::RivalRefused => &[Capability::Deployment],
             Self::FsyncLied => &[Capability::LyingFsync],
             Self::PromiseBroken => &[Capability::LyingFsync, Capability::DiskErrors, Capability::Misdirection],

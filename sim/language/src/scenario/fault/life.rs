@@ -49,10 +49,22 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
         /// The same for snapshots.
         #[serde(default, skip_serializing_if = "is_default")]
         snapshot_store: Range<bool>,
+        /// True if `Builder::voters` has the intended number at each start.
+        #[serde(default, skip_serializing_if = "is_default")]
+        counts_voters: Range<bool>,
+        /// True if an upgrade or a replacement starts a spare machine before it stops the old one.
+        #[serde(default, skip_serializing_if = "is_default")]
+        surge: Range<bool>,
+        /// True if the operator begins jobs while members are down.
+        #[serde(default, skip_serializing_if = "is_default")]
+        hasty: Range<bool>,
+        /// True if the operator starts the old version even after an upgrade has ended.
+        #[serde(default, skip_serializing_if = "is_default")]
+        stale: Range<bool>,
     } = ["deploy"] in Operator {
         Self::Deploy {
             spare, learners, join, stagger, wrong_until, late_names, join_within, snapshot_interval,
-            all_interfaces, fixed_id, found_once, keep_running, log_store, snapshot_store,
+            all_interfaces, fixed_id, found_once, keep_running, log_store, snapshot_store, counts_voters, surge, hasty, stale,
         } => {
             kind: "deploy",
             is_instant: true,
@@ -74,6 +86,10 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
                 v.value("keep_running", keep_running, (false, true));
                 v.value("log_store", log_store, (false, true));
                 v.value("snapshot_store", snapshot_store, (false, true));
+                v.value("counts_voters", counts_voters, (false, true));
+                v.value("surge", surge, (false, true));
+                v.value("hasty", hasty, (false, true));
+                v.value("stale", stale, (false, true));
             },
         }
     }
