@@ -206,7 +206,10 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
     #[cold]
     fn note_limit(&self) {
         let cause = if self.places.is_full() {
-            format!("it has {} clients; raise `sessions_max` with `Builder::tune_limits`", self.shared.limits.sessions_max)
+            format!(
+                "it has reached `sessions_max`, which is {}; raise that with `Builder::tune_limits`",
+                self.shared.limits.sessions_max
+            )
         } else {
             "its process may open no more files for them; raise `ulimit -n`".to_owned()
         };

@@ -13,7 +13,7 @@ mod fences;
 mod folder;
 mod founding;
 mod health;
-mod hosts;
+pub mod hosts;
 mod joining;
 mod mistakes;
 mod routine;

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
-use squall_raft::NodeId;
 use squall_raft::membership::Change;
 use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::server::client::Client;
+use squall_raft::server::dialling::Trouble;
 use squall_raft::server::network::{Accept, Connection, Identity, MemNetwork, Network, Operation, Role, Standard};
+use squall_raft::{ClusterClient, Native, NodeId};
 
+use crate::handle::hosts::{LONG, hosts};
 use crate::kit::{Log, MS, committed, in_time, until};
 use crate::networks::voters::{Cluster, Node, connect, write_and_read};
 
@@ -72,4 +74,20 @@ async fn an_operator_is_no_peer_whichever_side_dials() {
     log.until(&["node 2 cannot be reached: the handshake with operator failed: its certificate has the wrong role"]).await;
     log.until(&["the handshake of operator failed: its certificate has the wrong role"]).await;
     assert_eq!(member.stats().connections, 0);
+}
+
+#[tokio::test]
+async fn a_client_cannot_claim_a_reserved_connection() {
+    let [host] = hosts();
+    let builder = host.steady().network(ByAddress(host.network.at("a:1")));
+    let _member = builder.tune_limits(|limits| limits.sessions_max = 1).start().await.unwrap();
+    let claim = async |address| {
+        let env = Standard::new(Native::without_disk(), host.network.at(address));
+        ClusterClient::connect_as_operator(env, "a:1").await.unwrap().within(LONG)
+    };
+    let first = claim("client:1").await;
+    first.barrier().await.unwrap();
+    let second = claim("client:2").await;
+    until("a refusal", || second.troubles().values().any(|trouble| matches!(trouble, Trouble::Full { .. }))).await;
+    claim("operator:1").await.barrier().await.unwrap();
 }
