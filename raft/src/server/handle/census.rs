@@ -151,6 +151,18 @@ impl<'a> Census<'a> {
         }
     }
 
+    /// The digest that this node tells after this round, if it has told `before` so far.
+    ///
+    /// It stays while one of the same nodes claims the bootstrap. That node asks again, and would otherwise find its own claim
+    /// in its way whenever its round is slower than ours. Any other node still sees the claim by itself.
+    pub fn founders_to_tell(self, before: Option<u64>) -> Option<u64> {
+        let is_claimed = self.others().any(|(_, card)| card.cluster.is_some())
+            && self.others().all(|(_, card)| card.told.is_starting)
+            && self.silent().next().is_none();
+        let are_same_nodes = |before: &u64| *before == digest(self.nodes().iter().map(ToString::to_string));
+        if is_claimed { before.filter(are_same_nodes) } else { self.founders().ok() }
+    }
+
     /// Checks all rules. Returns the reason why this node does not found the cluster.
     pub fn founds(self) -> Result<(), String> {
         let ours = self.founders()?;

@@ -213,7 +213,8 @@ impl<E: Env> Search<'_, E> {
     /// One round of a node with an empty folder.
     async fn begin(&self, census: Census<'_>) -> Result<(Record, String), Obstacle> {
         let is_ready = self.no_founding.is_none() && self.check_calls(census).is_ok();
-        lock(&self.responder.answer).told.founders = census.founders().ok().filter(|_| is_ready);
+        let before = lock(&self.responder.answer).told.founders;
+        lock(&self.responder.answer).told.founders = census.founders_to_tell(before).filter(|_| is_ready);
         let (calls, has_no_list) = (lock(&self.responder.calls).clone(), census.seen.is_empty());
         let former = calls.member.filter(|(_, has_same_list)| {
             mutant!(F04) || has_no_list || *has_same_list && census.is_alone() && census.founders().is_ok()
