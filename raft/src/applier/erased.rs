@@ -65,6 +65,7 @@ erase! {
         fn apply(command: &[u8]) -> Bytes;
         fn apply_at(at: &Applying, command: &[u8]) -> Bytes;
         fn restore(part: &[u8]) -> Result<(), RestoreError>;
+        fn skip_parts() -> Vec<u64>;
         fn persist(note: &dyn Fn() -> Vec<u8>);
     }
     reading {

@@ -86,6 +86,13 @@ pub trait StateMachine: Clone {
         Err(RestoreError::new("this state machine has no snapshots"))
     }
 
+    /// Counts the next parts of a snapshot as restored, if this member has their content already, and returns their exact lengths.
+    /// The leader then does not send them. A follower that [streams snapshots](Self::streams_snapshots) asks after each part. The
+    /// default skips nothing.
+    fn skip_parts(&mut self) -> Vec<u64> {
+        Vec::new()
+    }
+
     /// A copy for a snapshot. Later commands must not change it. The default is a clone, which is wrong for a handle to a
     /// database: that returns a read transaction or the like.
     #[must_use]

@@ -238,6 +238,12 @@ impl<S: StateMachine> Restoring<S> {
         }
     }
 
+    /// Skips the parts after `taken` that the state machine does not need. Returns their lengths, each with the byte of its kind.
+    pub(crate) fn skip_after(&mut self, taken: &[u8]) -> impl Iterator<Item = u64> {
+        let skipped = if taken.first() == Some(&MACHINE) { self.applier.machine.skip_parts() } else { Vec::new() };
+        skipped.into_iter().map(|bytes| bytes.saturating_add(1))
+    }
+
     /// Returns whether the last part was taken.
     #[must_use]
     pub const fn is_whole(&self) -> bool {

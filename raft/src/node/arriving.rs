@@ -61,9 +61,22 @@ impl<S: StateMachine> Arriving<S> {
         Self { asked, file_bytes, arrived, parts, being_written: 0, room_bytes, owes_answer: false, state }
     }
 
+    /// Lets the state machine skip the parts that it has. The answers then ask for later offsets, which every release accepts.
+    pub fn skipping(mut self, may_skip: bool) -> Self {
+        if let State::Restoring(restore) = &mut self.state {
+            restore.may_skip = may_skip;
+        }
+        self
+    }
+
     /// Takes a part if it is the next one and there is room for it.
-    pub fn take(&mut self, asked: Envelope, offset: u64, bytes: Bytes) {
+    pub fn take(&mut self, asked: Envelope, mut offset: u64, mut bytes: Bytes) {
         (self.asked, self.owes_answer) = (asked, true);
+        // A skip may end within a part that was already in flight.
+        if matches!(&self.state, State::Restoring(restore) if restore.may_skip) && offset < self.arrived {
+            let known = usize::try_from(self.arrived - offset).unwrap_or(usize::MAX).min(bytes.len());
+            (offset, bytes) = (self.arrived, bytes.slice(known..));
+        }
         if offset == self.arrived && !bytes.is_empty() && self.waiting_bytes() < self.room_bytes.saturating_mul(2) {
             self.arrived = self.arrived.saturating_add(bytes.len() as u64);
             self.parts.push_back(bytes);
@@ -100,12 +113,25 @@ impl<S: StateMachine> Arriving<S> {
     pub fn written(&mut self, config: &NodeConfig<S>) -> Result<(), SnapshotFault> {
         let Some(part) = self.parts.pop_front() else { return Ok(()) };
         self.being_written -= 1;
+        let waiting_bytes = self.waiting_bytes();
         if let State::Restoring(restore) = &mut self.state {
             match restore.add(config, part)? {
                 Some(restored) => self.state = State::Restored(restored),
                 None if self.parts.is_empty() && self.arrived >= self.file_bytes => return Err(SnapshotFault::Damaged),
-                None => {}
+                None => {
+                    let gap = restore.take_gap(waiting_bytes);
+                    self.leave_out(gap)?;
+                }
             }
+        }
+        Ok(())
+    }
+
+    /// Asks the leader to continue after a gap. The snapshot's digest must still follow.
+    fn leave_out(&mut self, gap: u64) -> Result<(), SnapshotFault> {
+        if gap > 0 {
+            self.arrived = self.arrived.checked_add(gap).filter(|end| *end < self.file_bytes).ok_or(SnapshotFault::Damaged)?;
+            self.owes_answer = true;
         }
         Ok(())
     }

@@ -22,6 +22,8 @@ pub(super) struct Restore<S> {
     offset: u64,
     records: Records,
     state: Option<(SnapshotHeader, Restoring<S>)>,
+    /// True if the state machine may [skip parts](StateMachine::skip_parts), because no file needs them.
+    pub may_skip: bool,
 }
 
 /// A restored applier and the header of its snapshot.
@@ -29,7 +31,7 @@ pub(super) type Restored<S> = (SnapshotHeader, Box<Applier<S>>);
 
 impl<S: StateMachine> Restore<S> {
     pub fn begin(last: LogId) -> Self {
-        Self { last, offset: 0, records: Records::default(), state: None }
+        Self { last, offset: 0, records: Records::default(), state: None, may_skip: false }
     }
 
     /// The last entry that the snapshot covers.
@@ -67,13 +69,23 @@ impl<S: StateMachine> Restore<S> {
                     let restoring = Restoring::begin(config.machine.fresh(), &config.raft.limits, header.last.index);
                     self.state = Some((header, restoring));
                 }
-                Some((_, restoring)) => restoring.take(&record)?,
+                Some((_, restoring)) => {
+                    restoring.take(&record)?;
+                    if self.may_skip {
+                        restoring.skip_after(&record).for_each(|bytes| self.records.skip(bytes));
+                    }
+                }
             }
             if let Some((header, restoring)) = self.state.take_if(|(_, restoring)| restoring.is_whole()) {
                 return Ok(Some((header, Box::new(restoring.finish()?))));
             }
         }
         Ok(None)
+    }
+
+    /// See [`Records::take_gap`].
+    pub const fn take_gap(&mut self, pending: u64) -> u64 {
+        self.records.take_gap(pending)
     }
 
     fn check(&self, config: &NodeConfig<S>, header: &SnapshotHeader) -> Result<(), SnapshotFault> {

@@ -316,7 +316,7 @@ impl<S: StateMachine> Snapshots<S> {
         let has_file = !self.has_streams || self.receives_file || begun.is_some();
         let (bytes, step) =
             begun.map_or((0, if has_file { Step::Create } else { Step::Write }), |(_, bytes)| (bytes, Step::Write));
-        let source = Source::Leader(Box::new(Arriving::begin(*asked, part, bytes, self.room_bytes)));
+        let source = Source::Leader(Box::new(Arriving::begin(*asked, part, bytes, self.room_bytes).skipping(!has_file)));
         self.draft = Some(Draft { last, bytes, unsynced: 0, has_file, step, source });
     }
 

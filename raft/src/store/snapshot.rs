@@ -208,6 +208,8 @@ pub struct Records {
     begun: Vec<u8>,
     /// The bytes behind them that are not read yet.
     rest: Bytes,
+    /// The next bytes that belong to skipped records.
+    unwanted: u64,
 }
 
 impl Records {
@@ -221,11 +223,26 @@ impl Records {
         self.rest = if self.rest.is_empty() { bytes } else { [&self.rest[..], &bytes].concat().into() };
     }
 
+    /// Skips the next record, whose content has this length.
+    pub(crate) const fn skip(&mut self, content_bytes: u64) {
+        self.unwanted = self.unwanted.saturating_add(content_bytes).saturating_add(RECORD_HEADER_BYTES as u64);
+    }
+
+    /// Returns the number of skipped bytes after the next `pending` ones. The caller leaves them out.
+    pub(crate) const fn take_gap(&mut self, pending: u64) -> u64 {
+        let gap = self.unwanted.saturating_sub(pending);
+        self.unwanted -= gap;
+        gap
+    }
+
     /// Takes the next record. Returns `None` if more bytes are needed.
     ///
     /// # Errors
     /// If it is damaged.
     pub fn take_record(&mut self) -> Result<Option<Bytes>, SnapshotFault> {
+        let unwanted = usize::try_from(self.unwanted).unwrap_or(usize::MAX).min(self.rest.len());
+        self.unwanted -= self.rest.split_to(unwanted).len() as u64;
+
         if self.begun.is_empty()
             && let Some(len) = record_len(&self.rest)?.filter(|len| *len <= self.rest.len())
         {

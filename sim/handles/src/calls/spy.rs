@@ -48,6 +48,10 @@ impl StateMachine for Spy {
         self.inner.restore(part)
     }
 
+    fn skip_parts(&mut self) -> Vec<u64> {
+        self.inner.skip_parts()
+    }
+
     fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {
         self.inner.persist(note);
     }

@@ -85,6 +85,18 @@ pub(super) fn stamped(value: &impl Serialize) -> Bytes {
     encode(value, STAMP.to_vec()).into()
 }
 
+/// The length of [`stamped`] records that have these lengths.
+pub(super) fn stamped_len(lengths: &[u64]) -> u64 {
+    let cbor_header_bytes = |len: u64| match len {
+        0..24 => 1,
+        24..0x100 => 2,
+        0x100..0x1_0000 => 3,
+        _ => 5,
+    };
+    let records = lengths.iter().map(|len| cbor_header_bytes(*len) + len).sum::<u64>();
+    STAMP.len() as u64 + cbor_header_bytes(lengths.len() as u64) + records
+}
+
 /// The inverse of [`stamped`]. `what` names the value in the error.
 pub(super) fn unstamped<T: DeserializeOwned>(bytes: &[u8], what: &str) -> Result<T, String> {
     let other = || format!("found {what} of another state machine or of a later release, expected one of this commit log");

@@ -1,8 +1,8 @@
 //! The local logs on one member's disk.
 //!
-//! A member restores a leader's snapshot into a new log while the old one still serves. Each log is a *generation*, and the names of
-//! its files begin with that number. The file `current` names the generation that a start opens, and holds the state machine's
-//! checkpoint. So one rename switches both.
+//! A leader's snapshot that shares no record with a member goes into a new log, while the old one still serves. Each log is a
+//! *generation*, and the names of its files begin with that number. The file `current` names the generation that a start opens, and
+//! holds the state machine's checkpoint. So one rename switches both.
 //!
 //! The node makes and saves state machines under its lock. So neither a new generation nor a reader waits for a writer's sync.
 
@@ -21,6 +21,9 @@ use crate::lock;
 const MAGIC: &[u8; 8] = b"SQUALCUR";
 const CURRENT: &str = "current";
 const DRAFT: &str = "current.new";
+
+/// The offsets of a pin that only keeps its generation.
+pub(super) const NO_RECORDS: Range<u64> = u64::MAX..u64::MAX;
 
 const IDLE_ROUNDS: u64 = 10;
 
@@ -98,7 +101,7 @@ impl Generations {
             *last += 1;
             *last
         };
-        self.pin(generation, u64::MAX..u64::MAX)
+        self.pin(generation, NO_RECORDS)
     }
 
     pub fn pin(&self, generation: u64, offsets: Range<u64>) -> Arc<Pin> {

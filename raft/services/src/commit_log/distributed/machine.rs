@@ -4,10 +4,11 @@
 //! range. A start cuts the local log back to that range, and Raft applies the later commands again. So a truncation only moves the
 //! lowest offset, and the next checkpoint removes the files.
 //!
-//! A whole snapshot has the [`Head`] as its first part, and a page of records in each further one.
+//! A whole snapshot has the [`Head`] as its first part, and a page of records in each further one. A follower keeps the records that
+//! it has, and skips their pages.
 
 use std::fmt;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -18,7 +19,7 @@ use squall_raft::{Epoch, Failure, Raft, StateMachine};
 use tokio::sync::Notify;
 
 use super::command::{check_batch, stamped, unstamped};
-use super::generations::{Generations, Pin, Prefixed};
+use super::generations::{Generations, NO_RECORDS, Pin, Prefixed};
 use super::peers::{STANDING, Standing};
 use super::records::{PAGE_RECORDS, Records};
 use super::room::{Gate, NO_ROOM_FOR_SNAPSHOT, Room};
@@ -48,8 +49,8 @@ pub struct CommitLog {
     pin: Option<Arc<Pin>>,
     /// The node's note of the last checkpoint.
     note: Option<Bytes>,
-    /// True once the first part of a snapshot was restored.
-    has_head: bool,
+    /// The end of the snapshot whose first part was restored.
+    restores_to: Option<u64>,
     /// The bytes of the records that were removed on request since the last checkpoint.
     freed_bytes: u64,
     pub(super) shared: Arc<Shared>,
@@ -61,12 +62,20 @@ pub(super) struct Shared {
     pub room: Arc<Room>,
     pub needs_upkeep: Arc<Notify>,
     failure: OnceLock<String>,
+    /// The records of the running state machine. Those that a start finds may belong to another cluster, and the node ignores them.
+    in_use: Mutex<Weak<Mutex<Records>>>,
 }
 
 impl Shared {
     pub fn new(generations: Generations, meter: Prefixed) -> Arc<Self> {
         let room = Room::new(&generations, meter).into();
-        Arc::new(Self { generations: generations.into(), room, needs_upkeep: Arc::default(), failure: OnceLock::new() })
+        Arc::new(Self {
+            generations: generations.into(),
+            room,
+            needs_upkeep: Arc::default(),
+            failure: OnceLock::new(),
+            in_use: Mutex::default(),
+        })
     }
 }
 
@@ -85,7 +94,7 @@ impl CommitLog {
     pub(super) fn empty(shared: &Arc<Shared>) -> Self {
         let (pin, head, shared) = (shared.generations.add(), Head::default(), Arc::clone(shared));
         let records = Arc::new(Records::new(&shared.generations, pin.generation).into());
-        Self { head, records, pin: Some(pin), note: None, has_head: false, freed_bytes: 0, shared }
+        Self { head, records, pin: Some(pin), note: None, restores_to: None, freed_bytes: 0, shared }
     }
 
     pub(super) fn at_checkpoint(self, head: Head, note: Bytes, records: Records) -> Self {
@@ -116,8 +125,8 @@ impl CommitLog {
                     Ok(bytes) => self.head.usage.bytes += bytes,
                     Err(refused) => return Ok(Err(refused)),
                 }
-                lock(&self.records).append(records, &self.shared.room)?;
-                self.head.usage.offsets.end = lock(&self.records).end();
+                self.head.usage.offsets.end += records.len() as u64;
+                lock(&self.records).append(offsets.end, records, &self.shared.room)?;
                 self.keep_limit()?;
                 if self.surplus().is_some() {
                     self.shared.needs_upkeep.notify_one();
@@ -142,7 +151,7 @@ impl CommitLog {
         let Usage { bytes, retained_bytes, .. } = self.head.usage;
         match retained_bytes.filter(|limit| bytes.saturating_sub(limit / SLACK_PART) > *limit) {
             Some(limit) => {
-                let lowest = lock(&self.records).offset_keeping(limit)?;
+                let lowest = lock(&self.records).offset_keeping(limit, self.head.usage.offsets.end)?;
                 self.drop_before(lowest)
             }
             None => Ok(()),
@@ -160,7 +169,8 @@ impl CommitLog {
     fn drop_before(&mut self, lowest: u64) -> Result<(), LogError> {
         if lowest > self.head.usage.offsets.start {
             let records = &mut *lock(&self.records);
-            (self.head.usage.offsets.start, self.head.usage.bytes) = (lowest, records.bytes_from(lowest)?);
+            let usage = &mut self.head.usage;
+            (usage.offsets.start, usage.bytes) = (lowest, records.bytes_in(lowest..usage.offsets.end)?);
             if mutants::is_on("commit-log/files-go-before-the-checkpoint") {
                 records.truncate(lowest)?;
             }
@@ -176,10 +186,20 @@ impl CommitLog {
         if !(range.start..=range.end).contains(&from) {
             return Ok(Err(Error::OutOfRange { offset: from, range }));
         }
-        match lock(&self.records).page(from, records_max) {
+        match self.page(from, records_max) {
             (records, Err(error)) if records.is_empty() => Err(error),
             (records, _) => Ok(Ok(Answer::Records(records, range))),
         }
+    }
+
+    fn page(&self, from: u64, records_max: usize) -> (Vec<Bytes>, Result<(), LogError>) {
+        let left = usize::try_from(self.head.usage.offsets.end.saturating_sub(from)).unwrap_or(usize::MAX);
+        lock(&self.records).page(from, records_max.min(left))
+    }
+
+    /// Lets a leader's snapshot build on these records.
+    fn note_in_use(&self) {
+        *lock(&self.shared.in_use) = Arc::downgrade(&self.records);
     }
 
     /// Returns false if there is no room for it.
@@ -201,23 +221,35 @@ impl CommitLog {
 
     /// Returns false if there is no room for it.
     fn restore_part(&mut self, part: &[u8]) -> Result<bool, String> {
-        let records = &mut *lock(&self.records);
-        let written = if std::mem::replace(&mut self.has_head, true) {
-            records.write(&unstamped::<Vec<Bytes>>(part, "a snapshot")?, &self.shared.room)
+        let written = if self.restores_to.is_some() {
+            let (first, page) = (self.head.usage.offsets.end, unstamped::<Vec<Bytes>>(part, "a snapshot")?);
+            self.head.usage.offsets.end += page.len() as u64;
+            lock(&self.records).restore(first, page, &self.shared.room)
         } else {
             self.head = unstamped(part, "a snapshot")?;
-            // An earlier attempt may have left its files.
-            let begun = self
-                .shared
-                .generations
-                .sweep()
-                .and_then(|()| records.log())
-                .and_then(|log| log.reset_to(self.head.usage.offsets.start));
-            records.if_room(begun).map(|begun| begun.is_some())
+            self.begin_restore()
         };
-        // The end is a part of the digest, so the node notices a snapshot that lacks records.
-        self.head.usage.offsets.end = records.end();
         written.map_err(|error| explain(&error))
+    }
+
+    /// Shares the records in use if they reach the snapshot's, and begins a new log otherwise. Returns false if there is no room.
+    fn begin_restore(&mut self) -> Result<bool, LogError> {
+        // The end is a part of the digest, so the node notices a snapshot that lacks records.
+        let (generations, start) = (&self.shared.generations, self.head.usage.offsets.start);
+        self.restores_to = Some(std::mem::replace(&mut self.head.usage.offsets.end, start));
+        // An earlier attempt may have left its files.
+        let swept = generations.sweep();
+
+        // The lock keeps a checkpoint from replacing those records before they are pinned.
+        let in_use = lock(&self.shared.in_use);
+        let begun = if let Some(records) = in_use.upgrade().filter(|records| lock(records).reaches(start)) {
+            self.pin = Some(generations.pin(lock(&records).generation, NO_RECORDS));
+            self.records = records;
+            swept
+        } else {
+            swept.and_then(|()| lock(&self.records).log()?.reset_to(start))
+        };
+        Ok(lock(&self.records).if_room(begun)?.is_some())
     }
 }
 
@@ -261,7 +293,7 @@ impl StateMachine for CommitLog {
             Some(from) => {
                 self.pin.iter().for_each(|pin| pin.note_use());
                 let from = u64::from_le_bytes(from.try_into().ok()?);
-                let (records, Ok(())) = lock(&self.records).page(from, PAGE_RECORDS) else { return None };
+                let (records, Ok(())) = self.page(from, PAGE_RECORDS) else { return None };
                 (stamped(&records), from + records.len() as u64)
             }
         };
@@ -277,6 +309,13 @@ impl StateMachine for CommitLog {
         Err(RestoreError::new(NO_ROOM_FOR_SNAPSHOT))
     }
 
+    fn skip_parts(&mut self) -> Vec<u64> {
+        let next = self.head.usage.offsets.end;
+        let (end, pages) = lock(&self.records).known_pages(next..self.restores_to.unwrap_or(next));
+        self.head.usage.offsets.end = end;
+        pages
+    }
+
     fn view(&self) -> Self {
         let records = lock(&self.records).view();
         let pin = self.shared.generations.pin(records.generation, self.usage().offsets);
@@ -290,6 +329,7 @@ impl StateMachine for CommitLog {
     fn persist(&mut self, note: &dyn Fn() -> Vec<u8>) {
         if self.failure().is_none() {
             let note = Bytes::from(note());
+            self.note_in_use();
             match self.checkpoint(&note) {
                 Ok(true) => (self.note, self.freed_bytes) = (Some(note), 0),
                 Ok(false) => {}
@@ -342,6 +382,8 @@ impl Replicated for CommitLog {
     }
 
     fn state(inner: &Self) -> Option<&Self> {
+        // A handle reads only the running state machine, and does so as soon as it has started.
+        inner.note_in_use();
         inner.failure().is_none().then_some(inner)
     }
 

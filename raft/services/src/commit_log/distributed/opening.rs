@@ -77,13 +77,16 @@ impl CommitLog {
         shared.room.remove_spare();
         shared.generations.confirm(&checkpoint)?;
         let mut machine = Self::empty(&shared);
-        if let Some((head, note)) = read_checkpoint(&checkpoint)? {
+        if let Some((mut head, note)) = read_checkpoint(&checkpoint)? {
             let (log, offsets) = (shared.generations.log(generation)?, head.usage.offsets.clone());
             let mut records = Records::new(&shared.generations, generation).with(log, offsets.clone())?;
-            if !mutants::is_on("commit-log/start-keeps-the-tail") {
+            if mutants::is_on("commit-log/start-keeps-the-tail") {
+                head.usage.offsets.end = records.end();
+            } else {
                 records.log()?.cut_tail(offsets.end)?;
             }
             records.truncate(offsets.start)?;
+            shared.room.note_reusable(head.usage.bytes);
             machine = machine.at_checkpoint(head, note, records);
         }
         shared.room.make_spare();

@@ -1,6 +1,8 @@
 //! The records of one generation: a local log, the [patches](super::patches) for its damage, and a backlog for a full disk.
 //!
 //! Neither damage nor a full disk changes any result but that of a read. So all members keep the same state.
+//!
+//! A leader's snapshot adds its records to those that the member has. So the records may reach beyond the end of a state machine.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
@@ -9,6 +11,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 
+use super::command::stamped_len;
 use super::generations::{Generations, Prefixed};
 use super::patches::Patches;
 use super::room::Room;
@@ -16,9 +19,13 @@ use crate::commit_log::local::Io;
 use crate::commit_log::{Damage, DamageKind, Log, LogError, Record};
 use crate::{lock, mutants};
 
-/// The limits of one answer, and of one part of a snapshot.
+/// The limits of one answer, and of one part of a snapshot. Followers compute a leader's parts by them, so they never change.
 const PAGE_BYTES: u64 = 512 << 10;
 pub(super) const PAGE_RECORDS: usize = 8_192;
+
+/// The limits of one skip in a snapshot. Consensus waits while the lengths of these records are read.
+const SKIP_SEGMENTS: usize = 64;
+const SKIP_RECORDS: usize = 1 << 20;
 
 /// The most places of damage that are remembered. The next pass finds the others.
 const DAMAGES_MAX: usize = 64;
@@ -103,7 +110,7 @@ impl Records {
     }
 
     /// Returns false if there is no room.
-    pub fn write(&mut self, records: &[Bytes], room: &Room) -> Result<bool, LogError> {
+    fn write(&mut self, records: &[Bytes], room: &Room) -> Result<bool, LogError> {
         if !room.may_write(bytes_of(records) + 8 * records.len() as u64) {
             return Ok(false);
         }
@@ -111,7 +118,26 @@ impl Records {
         Ok(self.if_room(appended)?.is_some())
     }
 
-    pub fn append(&mut self, records: Vec<Bytes>, room: &Room) -> Result<(), LogError> {
+    /// Returns whether a snapshot that begins at an offset can build on these records.
+    pub fn reaches(&self, offset: u64) -> bool {
+        self.log.as_ref().is_some_and(|log| (log.lowest().max(self.needed_from)..log.next()).contains(&offset))
+    }
+
+    /// Removes those of some records that are here already. Committed records are the same at all members.
+    fn only_new(&self, first: u64, mut records: Vec<Bytes>) -> Vec<Bytes> {
+        let known = usize::try_from(self.end().saturating_sub(first)).unwrap_or(usize::MAX);
+        records.drain(..known.min(records.len()));
+        records
+    }
+
+    /// Adds a page of a snapshot. Returns false if there is no room.
+    pub fn restore(&mut self, first: u64, records: Vec<Bytes>, room: &Room) -> Result<bool, LogError> {
+        let records = self.only_new(first, records);
+        Ok(records.is_empty() || !self.has_backlog() && self.write(&records, room)?)
+    }
+
+    pub fn append(&mut self, first: u64, records: Vec<Bytes>, room: &Room) -> Result<(), LogError> {
+        let records = self.only_new(first, records);
         let may_write = self.backlog.is_empty() || mutants::is_on("commit-log/append-overtakes-the-backlog");
         if !may_write || !self.write(&records, room)? {
             self.backlog_bytes += bytes_of(&records);
@@ -180,14 +206,20 @@ impl Records {
         self.backlog.iter().skip(usize::try_from(offset.saturating_sub(self.written())).unwrap_or(usize::MAX))
     }
 
-    /// The sum of the lengths of the records from an offset on.
+    /// The sum of the lengths of some records.
+    pub fn bytes_in(&mut self, offsets: Range<u64>) -> Result<u64, LogError> {
+        Ok(self.bytes_from(offsets.start)?.saturating_sub(self.bytes_from(offsets.end)?))
+    }
+
+    /// The same from an offset on.
     pub fn bytes_from(&mut self, offset: u64) -> Result<u64, LogError> {
         let written = if offset < self.written() { self.log()?.bytes_from(offset)? } else { 0 };
         Ok(written + bytes_of(self.backlog_from(offset)))
     }
 
-    /// As [`Log::offset_keeping`].
-    pub fn offset_keeping(&mut self, mut bytes: u64) -> Result<u64, LogError> {
+    /// As [`Log::offset_keeping`], for the records before `end`.
+    pub fn offset_keeping(&mut self, bytes: u64, end: u64) -> Result<u64, LogError> {
+        let mut bytes = bytes.saturating_add(self.bytes_from(end)?);
         if let Some(left) = bytes.checked_sub(self.backlog_bytes) {
             return self.log.as_mut().map_or(Ok(0), |log| log.offset_keeping(left));
         }
@@ -215,6 +247,23 @@ impl Records {
             }
         }
         (page.records.into_iter().map(|record| record.payload).collect(), result)
+    }
+
+    /// The first pages of some records that are here in full: the offset after them, and the length of each in a snapshot.
+    pub fn known_pages(&mut self, offsets: Range<u64>) -> (u64, Vec<u64>) {
+        let (mut end, mut pages) = (offsets.start, Vec::new());
+        let (mut page, mut bytes) = (Vec::new(), 0);
+        let lengths = self.log.iter_mut().flat_map(|log| log.lengths_from(offsets.start, SKIP_SEGMENTS));
+        for (_, len) in offsets.clone().zip(lengths.map(u64::from)).take(SKIP_RECORDS) {
+            if !fits_page(page.len(), PAGE_RECORDS, bytes + len) {
+                end += page.len() as u64;
+                pages.push(stamped_len(&page));
+                (page, bytes) = (Vec::new(), 0);
+            }
+            page.push(len);
+            bytes += len;
+        }
+        (end, pages)
     }
 
     fn fill(&mut self, page: &mut Page) -> Result<(), LogError> {
@@ -311,11 +360,16 @@ impl Page {
         let mut bytes = bytes_of(self.records.iter().map(|record| &record.payload));
         more.all(|payload| {
             bytes += payload.len() as u64;
-            let fits = self.records.len() < self.records_max && (bytes <= PAGE_BYTES || self.records.is_empty());
+            let fits = fits_page(self.records.len(), self.records_max, bytes);
             self.records.extend(fits.then(|| Record { offset: self.next(), payload: payload.clone(), tag: None }));
             fits
         })
     }
+}
+
+/// Returns whether a page of so many records takes one more, with which it has so many bytes.
+const fn fits_page(records: usize, records_max: usize, bytes: u64) -> bool {
+    records < records_max && (bytes <= PAGE_BYTES || records == 0)
 }
 
 fn bytes_of<'a>(records: impl IntoIterator<Item = &'a Bytes>) -> u64 {

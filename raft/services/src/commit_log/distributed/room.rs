@@ -53,6 +53,8 @@ pub(super) struct Room {
     pub backlog_bytes: AtomicU64,
     /// True from a leader's snapshot that did not fit until the next one, or the next command.
     lacks_snapshot: AtomicBool,
+    /// About the bytes of a leader's snapshot that this member has already.
+    reusable_bytes: AtomicU64,
     pub budget: Arc<Budget>,
 }
 
@@ -71,6 +73,7 @@ impl Room {
             taken,
             backlog_bytes,
             lacks_snapshot,
+            reusable_bytes: 0.into(),
             budget,
         }
     }
@@ -159,6 +162,10 @@ impl Room {
         }
     }
 
+    pub fn note_reusable(&self, bytes: u64) {
+        self.reusable_bytes.store(bytes, Relaxed);
+    }
+
     pub fn refuse_snapshot(&self) {
         if !self.lacks_snapshot.swap(true, Relaxed) {
             tracing::error!(target: "squall", "{NO_ROOM_FOR_SNAPSHOT}");
@@ -167,10 +174,7 @@ impl Room {
 
     pub fn trouble(&self) -> Option<&'static str> {
         if self.lacks_snapshot.load(Relaxed) {
-            return Some(
-                "lags, because the leader's copy of the records does not fit beside its own; remove its folder `records` \
-                 while it is stopped, or make room",
-            );
+            return Some("lags, because it has no room for the records that it lacks");
         }
         self.is_full().then_some("has no room for more records, so it refuses appends as a leader, and may lag as a follower")
     }
@@ -201,7 +205,8 @@ impl Space for Gate {
     fn may_receive(&self, snapshot_bytes: u64) -> bool {
         let Some(room) = self.0.upgrade() else { return true };
         room.look();
-        let fits = room.with_spare() >= snapshot_bytes.saturating_add(2 * room.segment_bytes);
+        let missing_bytes = snapshot_bytes.saturating_sub(room.reusable_bytes.load(Relaxed));
+        let fits = room.with_spare() >= missing_bytes.saturating_add(2 * room.segment_bytes);
         if fits {
             room.lacks_snapshot.store(false, Relaxed)
         } else {

@@ -142,6 +142,8 @@ impl CommitLog {
         if let Err(error) = swept.and_then(|()| records.follow_pins()).and_then(|()| records.make_room(lowest, room)) {
             self.fail_at(&error);
         }
+        let is_current = offsets == (lowest..records.end());
+        room.note_reusable(if is_current { self.usage().bytes } else { records.bytes_from(lowest).unwrap_or(0) });
         let from = scrubbed.map(|scrubbed| if scrubbed < offsets.end { scrubbed } else { 0 }.max(lowest));
         Findings {
             lack_of_room: room.trouble(),

@@ -121,6 +121,19 @@ impl<D: Disk> Log<D> {
         Some(())
     }
 
+    /// The lengths of the records from an offset on, up to the first unknown one, in at most so many segments.
+    pub(crate) fn lengths_from(&mut self, from: u64, segments_max: usize) -> impl Iterator<Item = u32> {
+        let segments = Vec::from_iter(self.state.segments.iter().filter(|it| it.end.offset > from).take(segments_max).copied());
+        let mut next = Some(from).filter(|from| *from >= self.lowest());
+        let of_segment = move |segment: Segment| {
+            let before = next?.checked_sub(segment.start.offset)?;
+            let lengths = self.lengths_of(segment);
+            next = (lengths.len() == count(segment)).then_some(segment.end.offset);
+            Some(lengths.into_iter().skip(to_usize(before)))
+        };
+        segments.into_iter().map_while(of_segment).flatten()
+    }
+
     /// The lengths of a segment's first records, as many as are known.
     fn lengths_of(&mut self, segment: Segment) -> Vec<u32> {
         let known = self.lengths.as_ref().filter(|it| self.open_segment() == Some(segment) && it.len() == count(segment));
