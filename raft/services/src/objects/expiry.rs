@@ -20,9 +20,14 @@ use crate::mutants;
 /// The time between two looks at the leases.
 const LOOK_NS: u64 = 50_000_000;
 
-/// The time between two ticks of a leader. Its first one comes sooner, because it may not lead for long.
+/// The least time between two ticks of a leader. Its first one comes sooner, because it may not lead for long.
 const TICK_NS: u64 = 500_000_000;
 const FIRST_TICK_NS: u64 = 100_000_000;
+
+/// A restart loses the time since the last tick. So ticks are at most this part of a leader's time in office apart, and of the
+/// time until the next expiry.
+const TICK_PART: u64 = 16;
+const TICK_NS_MAX: u64 = 60_000_000_000;
 
 /// A new leader spares leases for so long, because nobody could renew while there was no leader.
 const GRACE_NS: u64 = 1_000_000_000;
@@ -63,6 +68,8 @@ impl Tick {
 struct Look {
     clock_ns: u64,
     last_stamp: Option<u64>,
+    /// The time from the last tick to the first end of a lease; 0 if a lease still needs a tick to get its end.
+    quiet_ns: u64,
     new: Vec<Granted>,
     /// The timers that have ended, with and without a lease.
     due: Vec<(LocalTime, u64)>,
@@ -91,7 +98,7 @@ impl Timers {
         let tick = self.note(&look, now);
         self.leads_since = status.is_leader().then(|| self.leads_since.unwrap_or((now, look.clock_ns)));
         let may_tick = status.is_leader() && status.cluster_version > Some(1) && !mutants::is_on("objects/restart-counts-anew");
-        if let Some(stamp) = look.last_stamp.filter(|_| may_tick && tick.at.plus_ns(tick.pause_ns) <= now) {
+        if let Some(stamp) = look.last_stamp.filter(|_| may_tick && self.next_tick(tick, &look) <= now) {
             let (from_ns, to_ns) = (tick.clock_ns, tick.clock_at(now));
             if raft.apply(Command::Tick { from_ns, to_ns, stamp }).await?.answer == Ok(Answer::Ticked(true)) {
                 self.tick = Some(Tick { clock_ns: to_ns, at: now, pause_ns: TICK_NS });
@@ -105,6 +112,11 @@ impl Timers {
         Ok(look.new.len() == STAMPS_MAX || look.void.len() == STAMPS_MAX)
     }
 
+    fn next_tick(&self, last: Tick, look: &Look) -> LocalTime {
+        let led_ns = self.leads_since.map_or(0, |(since, _)| last.at.0.saturating_sub(since.0));
+        last.at.plus_ns((led_ns.min(look.quiet_ns) / TICK_PART).clamp(last.pause_ns, TICK_NS_MAX))
+    }
+
     fn look(&self, now: LocalTime) -> impl FnOnce(&Objects) -> Look + use<> {
         let (seen, tick, timers) = (self.seen, self.tick, self.ends.len());
         let ended = Vec::from_iter(self.ends.iter().take_while(|(end, _)| *end <= now).take(STAMPS_MAX).copied());
@@ -113,9 +125,11 @@ impl Timers {
             let (due, void) = ended.into_iter().partition(|(_, stamp)| stamps.contains_key(stamp));
             // A later tick may have lost time, and leases have begun by that tick.
             let now_ns = tick.filter(|tick| tick.clock_ns == clock_ns).map_or(clock_ns, |tick| tick.clock_at(now));
+            let first_end = leases.by_end.first().filter(|_| leases.by_end.len() == stamps.len());
             Look {
                 clock_ns,
                 last_stamp: stamps.last_key_value().map(|(stamp, _)| *stamp),
+                quiet_ns: first_end.map_or(0, |(end_ns, _)| end_ns.saturating_sub(clock_ns)),
                 new: stamps.range(seen + 1..).take(STAMPS_MAX).map(|(_, lease)| *lease).collect(),
                 due,
                 void,

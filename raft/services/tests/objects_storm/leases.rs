@@ -132,6 +132,20 @@ pub async fn abandon(store: Store, cx: Context) -> Ended {
     Ok(())
 }
 
+/// A lease of a day costs an idle store fewer and fewer entries. It must be the only operation of its scenario.
+pub async fn idle(store: Store, cx: Context) -> Ended {
+    // A run must end with a write.
+    if cx.now() > Duration::from_secs(40) {
+        return store.put("end", "").await.map(drop);
+    }
+    if store.usage().await?.leases == 0 {
+        store.grant(Duration::from_secs(86_400)).await?;
+    }
+    let entries = store.cluster().read_local::<Objects>(Command::Usage).await?.index.0;
+    assert!(entries < 25 + cx.now().as_secs(), "an idle lease has written {entries} entries in {:?}", cx.now());
+    Ok(())
+}
+
 /// Only the time between two quick writes counts against the bound, because the cluster had a quorum then.
 async fn wait_for_end(store: &Store, cx: &Context, key: &str, (sent, ttl): (Duration, Duration), must_end: bool) -> Ended {
     // A sixteenth is the manual's margin, and another one is the drift of the clocks.

@@ -37,6 +37,7 @@ fn main() -> ExitCode {
         .remote_client("Sweep", |client, cx| end(limits::sweep(Store::over(client), cx)))
         .remote_client("Fill", |client, cx| end(limits::fill(Store::over(client), cx)))
         .remote_client("Bulk", |client, cx| end(watches::bulk(Store::over(client), cx)))
+        .remote_client("Idle", |client, cx| end(leases::idle(Store::over(client), cx)))
         .rule("a lock has one holder", |acts: &[leases::Acts]| acts.is_sorted())
         .upgrade_from(old)
         .scenarios("tests/objects_storm/scenarios")
