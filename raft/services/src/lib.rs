@@ -24,6 +24,9 @@ mod link;
 #[cfg(any(feature = "commit-log", feature = "objects"))]
 mod mutants;
 
+#[cfg(any(feature = "commit-log", feature = "objects"))]
+mod peers;
+
 /// Takes a lock although a thread has panicked with it. That panic has ended its member or replicator already.
 #[cfg(any(feature = "commit-log", feature = "objects"))]
 fn lock<T: ?Sized>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {

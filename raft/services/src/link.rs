@@ -2,11 +2,15 @@
 
 use std::time::Duration;
 
+use squall_raft::node::request::Refused;
 use squall_raft::server::cluster::Addresses;
 use squall_raft::server::env::Env;
 use squall_raft::server::handle::Replicated;
 use squall_raft::server::network::{Standard, Tcp};
 use squall_raft::{ClusterClient, Failure, Native, Raft};
+
+/// The pauses before a command without room is repeated. A full leader may transfer leadership meanwhile, or learn of new room.
+const FULL_PAUSES_MS: [u64; 5] = [10, 20, 40, 80, 160];
 
 pub(crate) struct Link<M: Replicated, E: Env> {
     pub client: ClusterClient<E>,
@@ -46,6 +50,19 @@ impl<M: Replicated, E: Env> Link<M, E> {
 
     pub async fn apply(&self, command: M::Command) -> Result<M::Answer, Failure> {
         Ok(self.running()?.apply::<M>(command).await?.answer)
+    }
+
+    /// Like [`Self::apply`], for a command that needs room. Returns `None` if the cluster has none.
+    pub async fn apply_if_room(&self, command: M::Command) -> Result<Option<M::Answer>, Failure> {
+        let (command, env, mut pauses) = (M::encode(command)?, self.client.env(), FULL_PAUSES_MS.into_iter());
+        loop {
+            env.submits(&command);
+            match (self.running()?.command_at(command.clone()).await, pauses.next()) {
+                (Err(Failure::Refused(Refused::NoRoom)), Some(ms)) => env.pause_until(env.now().plus_ns(ms * 1_000_000)).await,
+                (Err(Failure::Refused(Refused::NoRoom)), None) => return Ok(None),
+                (answer, _) => return M::decode(answer?.1).map(Some).map_err(Failure::Answer),
+            }
+        }
     }
 
     pub async fn read(&self, query: M::Command) -> Result<M::Answer, Failure> {

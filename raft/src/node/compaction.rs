@@ -12,7 +12,7 @@ use super::snapshots::News;
 use super::{EffectSink, Node, NodePhase, Running, persisted};
 use crate::applier::{Applier, StateMachine};
 use crate::config::Config;
-use crate::core::{self, SnapshotInput};
+use crate::core::{self, Core, SnapshotInput};
 use crate::message::Envelope;
 #[cfg(feature = "mutants")]
 use crate::mutants::Mutant;
@@ -37,7 +37,7 @@ impl<S: StateMachine> Node<S> {
             News::Restored(applier, header, asked) => self.take_over(now, Some(applier), &header, Some(asked), out),
             News::Taken(last) => {
                 out.observe(Observation::SnapshotTaken { last });
-                let purge_to = self.purge_to(last, LogIndex(0));
+                let purge_to = self.purge_to(last, self.trailing_bytes);
                 if let NodePhase::Running(running) = &mut self.phase {
                     running.snapshots.publish(&header(&self.config.raft, &running.core, last.index));
                 }
@@ -45,13 +45,23 @@ impl<S: StateMachine> Node<S> {
                 if let NodePhase::Running(running) = &mut self.phase {
                     running.snapshots.answer(last.index, out);
                 }
+                self.replace_ignored(now, out);
             }
         }
     }
 
-    /// The last entry that the log no longer needs, beside a snapshot up to `last`. Entries up to `surplus` need not trail it.
-    pub(super) fn purge_to(&self, last: LogId, surplus: LogIndex) -> LogIndex {
+    /// Offers the newest snapshot to followers whose guard has no room for an older one. That one would keep its file and the log.
+    fn replace_ignored(&mut self, now: LocalTime, out: &mut Effects<Self>) {
+        let Some(core) = self.core().filter(|_| self.trailing_bytes.is_some()) else { return };
+        for (to, _) in Vec::from_iter(core.ignored_shipments()) {
+            self.step(now, core::Input::Snapshot(SnapshotInput::Read { to, part: None }), out);
+        }
+    }
+
+    /// The last entry that the log no longer needs, beside a snapshot up to `last`. At most so many bytes trail it.
+    pub(super) fn purge_to(&self, last: LogId, trailing_bytes: Option<u64>) -> LogIndex {
         let Some(Running { core, snapshots, damaged_through, .. }) = self.running() else { return LogIndex(0) };
+        let surplus = trailing_bytes.map_or(LogIndex(0), |bytes| end_of_surplus(core, last.index, bytes));
         let surplus = surplus.max(last.index.min(*damaged_through));
         let usual = LogIndex(last.index.0.saturating_sub(self.config.raft.snapshots.trailing_entries)).max(surplus);
         let usual = core.kept_for_replicas().map_or(usual, |kept| usual.min(kept));
@@ -240,4 +250,10 @@ impl<S: StateMachine> Running<S> {
         let retained = usize::try_from(config.snapshots.retained).unwrap_or(usize::MAX);
         snapshots.retain(retained, settled, |last| core.is_sending(last) || last == core.snapshot());
     }
+}
+
+/// The last entry that must go, so that the entries between it and `last` fit into so many bytes.
+fn end_of_surplus(core: &Core, last: LogIndex, mut room: u64) -> LogIndex {
+    let is_too_much = |index: &LogIndex| room.checked_sub(core.log().payload_bytes(*index)).map(|left| room = left).is_none();
+    (core.log().head().index.next().0..=last.0).rev().map(LogIndex).find(is_too_much).unwrap_or_default()
 }

@@ -29,8 +29,9 @@ impl<S: StateMachine> Node<S> {
     /// Purges the log behind the state that the database has just persisted.
     pub(super) fn rely_on_database(&mut self, now: LocalTime, header: &SnapshotHeader, out: &mut Effects<Self>) {
         let last = header.last;
-        let surplus = self.core().map(|core| end_of_surplus(core, last.index, self.config.raft.snapshots.bytes));
-        let purge_to = self.purge_to(last, surplus.unwrap_or_default());
+        // A period of 0 bytes sets no limit.
+        let trailing_bytes = self.config.raft.snapshots.bytes.saturating_mul(TRAILING_PERIODS);
+        let purge_to = self.purge_to(last, Some(trailing_bytes).filter(|bytes| *bytes > 0));
         let NodePhase::Running(running) = &mut self.phase else { return };
         out.observe(Observation::StatePersisted { last });
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
@@ -118,12 +119,4 @@ impl<S: StateMachine + Send + 'static> Node<S> {
 fn is_heard(core: &Core, follower: NodeId, span_ns: u64, now: LocalTime) -> bool {
     let Role::Leader(leader) = core.role() else { return false };
     leader.progress(follower).is_some_and(|progress| progress.heard_at.is_within_ns(span_ns, now))
-}
-
-/// The last entry that must go, so that the entries between it and `last` are few bytes. A period of 0 bytes sets no limit.
-fn end_of_surplus(core: &Core, last: LogIndex, period_bytes: u64) -> LogIndex {
-    let mut room = period_bytes.saturating_mul(TRAILING_PERIODS);
-    let is_too_much = |index: &LogIndex| room.checked_sub(core.log().payload_bytes(*index)).map(|left| room = left).is_none();
-    let trailing = (core.log().head().index.next().0..=last.0).rev().map(LogIndex);
-    trailing.take_while(|_| period_bytes > 0).find(is_too_much).unwrap_or_default()
 }

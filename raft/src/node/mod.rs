@@ -104,6 +104,8 @@ pub struct Node<S: StateMachine> {
     pace: Pace,
     /// See [`Self::snapshot_in_proportion`].
     is_proportional: bool,
+    /// The most bytes of the entries that trail a snapshot's file. A driver sets it if it guards the volume.
+    pub(crate) trailing_bytes: Option<u64>,
     /// True if equal states may have different digests, so that the driver compares the states.
     pub(crate) ignores_digests: bool,
     lacking: Lacking,
@@ -172,6 +174,7 @@ impl<S: StateMachine> Process for Node<S> {
             answerable: None,
             pace,
             is_proportional: false,
+            trailing_bytes: None,
             ignores_digests: false,
             lacking: Lacking::default(),
             identity: None,

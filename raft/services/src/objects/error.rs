@@ -67,6 +67,12 @@ pub enum Error {
     /// A [condition](super::Commit::when) of the commit does not hold.
     #[error("found a condition of the commit that does not hold, expected that all of them do")]
     Unmet,
+    /// The leader, or most members, have no room on their volumes for a put or a grant. All other calls still work.
+    #[error(
+        "found no room for more data; lower `Store::set_history`, delete keys and compact, or enlarge the volumes that \
+         `squallctl status` names"
+    )]
+    Full,
 }
 
 impl Error {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, Serializer};
 use squall_raft::server::env::Env;
+use squall_raft::server::handle::Space;
 use squall_raft::{Applying, Epoch, Machine, Raft};
 
 use super::chunks::Version;
@@ -19,6 +20,7 @@ use super::keys::Keys;
 use super::leases::{Granted, Leases, check_ttl};
 use super::limits::{ANSWER_BYTES_MAX, ITEM_BYTES, Settings, at_most};
 use super::pages::{Page, Want};
+use super::room::Room;
 use super::table::Coverage;
 use super::txn::{Committed, Txn, is_default};
 use crate::mutants;
@@ -225,8 +227,12 @@ impl Machine for Objects {
         self.restore(piece.saved())
     }
 
-    fn tend<E: Env>(raft: Raft<Self, E>) -> impl Future<Output = ()> + Send {
-        super::expiry::tend(raft)
+    fn new_space() -> Option<Arc<dyn Space>> {
+        Some(Arc::<Room>::default())
+    }
+
+    async fn tend<E: Env>(raft: Raft<Self, E>) {
+        tokio::join!(biased; super::expiry::tend(raft.clone()), super::upkeep::tend(raft));
     }
 }
 

@@ -16,10 +16,12 @@ mod machine;
 mod pages;
 mod pump;
 mod quiet;
+mod room;
 mod store;
 mod table;
 mod transact;
 mod txn;
+mod upkeep;
 mod watch;
 
 pub use self::error::{Error, Part};

@@ -138,16 +138,16 @@ impl<E: Env> Store<E> {
 
     /// Carries out a command of version 2. Returns `None` if a member is older.
     async fn apply_if_upgraded(&self, command: Command) -> Result<Option<Answer>, Error> {
-        match self.link.apply(command).await {
+        match self.link.apply_if_room(command).await {
             Err(Failure::Refused(Refused::Unreadable)) => Ok(None),
-            answer => answer?.map(Some),
+            answer => answer?.ok_or(Error::Full)?.map(Some),
         }
     }
 
     /// Sends a transaction in version 1, which all members read, and in version 2 only if that can help.
     async fn write(&self, txn: Txn) -> Result<Answer, Error> {
         let copy = (txn.deletes_and_puts() && !mutants::is_on("objects/quota-ignores-deletions")).then(|| txn.clone());
-        match (self.link.apply(Command::Txn(txn)).await?, copy) {
+        match (self.link.apply_if_room(Command::Txn(txn)).await?.ok_or(Error::Full)?, copy) {
             (Err(full @ Error::Quota { .. }), Some(txn)) => self.apply_if_upgraded(Command::Exchange(txn)).await?.ok_or(full),
             (answer, _) => answer,
         }
@@ -290,7 +290,7 @@ impl<E: Env> Store<E> {
 
     async fn lease_by(&self, command: Command) -> Result<Lease, Error> {
         let sent = self.cluster().env().now();
-        if let Answer::Granted(id, ttl) = self.link.apply(command).await?? {
+        if let Answer::Granted(id, ttl) = self.link.apply_if_room(command).await?.ok_or(Error::Full)?? {
             let sent = if mutants::is_on("objects/holder-counts-from-the-answer") { self.cluster().env().now() } else { sent };
             Ok(Lease { id, ttl, sent })
         } else {

@@ -149,6 +149,11 @@ pub trait Env: Clone + Send + Sync + 'static {
         None
     }
 
+    /// Measures the folder and its volume. `None` if the size is unknown, or if a user's store has the log or the snapshots.
+    fn disk_usage(&self) -> impl Future<Output = Option<DiskUsage>> + Send {
+        std::future::ready(None)
+    }
+
     /// Details about this disk for operators, after a node has halted. Must not wait.
     fn about_disk(&self) -> AboutDisk {
         AboutDisk::default()
@@ -174,6 +179,28 @@ pub trait Env: Clone + Send + Sync + 'static {
 
     /// 64 random bits.
     fn entropy(&self) -> u64;
+}
+
+/// The bytes of a node's files, and the room beside them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct DiskUsage {
+    /// The free bytes of the volume.
+    pub free: u64,
+    /// The bytes of all files of the node.
+    pub used: u64,
+    /// The part of those in its longest whole snapshot.
+    pub snapshot: u64,
+    /// The part that is reserved for the next snapshot, or holds its beginning.
+    pub reserved: u64,
+}
+
+impl DiskUsage {
+    /// The bytes of the volume that no other program uses.
+    #[must_use]
+    pub const fn capacity(&self) -> u64 {
+        self.free.saturating_add(self.used)
+    }
 }
 
 /// A description of a disk for operators.

@@ -74,6 +74,12 @@ pub trait Machine: Default + Serialize + DeserializeOwned + Send + 'static {
         None
     }
 
+    /// Makes the guard of one member's volume, which refuses commands before they are proposed. [`Self::tend`] keeps it up to date
+    /// through [`Raft::space`]. The entries that trail a snapshot then take at most a 32nd of the volume. The default is no guard.
+    fn new_space() -> Option<Arc<dyn Space>> {
+        None
+    }
+
     /// Work that each member does beside the state machine, such as a command when a time has passed. It begins after the start and
     /// is dropped when the member ends. Its handle does not keep the member running. [`Raft::env`] has its clock.
     /// After a panic it begins again, with a growing pause, and the status names the panic.

@@ -192,6 +192,12 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         &self.untyped.inner.env
     }
 
+    /// The guard that [`Machine::new_space`] has made for this member, if [`Space::as_any`] gives this type.
+    #[must_use]
+    pub fn space<T: 'static>(&self) -> Option<&T> {
+        self.untyped.inner.hooks.space.as_ref()?.as_any()?.downcast_ref()
+    }
+
     /// The address at which members and clients reach this member.
     #[must_use]
     pub fn address(&self) -> &str {

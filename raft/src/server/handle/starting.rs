@@ -48,6 +48,9 @@ const JOIN_WITHIN: Duration = Duration::from_secs(30);
 /// The entries and the bytes of commands between two snapshots.
 const SNAPSHOT_AFTER: (u64, u64) = (50_000, 64 << 20);
 
+/// See [`Machine::new_space`](super::Machine::new_space).
+const TRAILING_PART: u64 = 32;
+
 /// The least time for a handshake. One of TLS takes several round trips.
 const HANDSHAKE_NS: u64 = 1_000_000_000;
 
@@ -220,6 +223,14 @@ impl Settings {
         (config, limits)
     }
 
+    /// Lets the guard of a `Machine` fit the settings to the volume. Returns the most bytes of the entries that trail a snapshot.
+    async fn fit_to_volume<E: Env>(&mut self, env: &E, hooks: &Hooks<E>) -> Option<u64> {
+        let space = hooks.space.clone().filter(|_| hooks.board.is_some())?;
+        let disk = env.disk_usage().await?;
+        self.config.push(Box::new(move |config| space.fit(&disk, config)));
+        Some(disk.capacity() / TRAILING_PART)
+    }
+
     /// The address at which the others reach a node that listens at `bound`; `None` if that is all interfaces.
     fn own_address(&self, bound: &str) -> Result<Option<String>, BuildError> {
         let host = bound.parse().ok().map(|at: SocketAddr| at.ip());
@@ -344,7 +355,7 @@ fn join_within_ns(settings: &Settings, scale: Scale) -> u64 {
 fn start<E: Env>(
     env: E,
     boot: BootNumber,
-    settings: Settings,
+    mut settings: Settings,
     file: Option<PeersFile>,
     hooks: Hooks<E>,
     launcher: Launcher<E>,
@@ -365,6 +376,7 @@ fn start<E: Env>(
             record::note_joined(&env).await?;
         }
 
+        let trailing_bytes = settings.fit_to_volume(&env, &hooks).await;
         let (raft, limits) = settings.for_engine(&record, !content.was_used);
         let (id, hub, silence) =
             (record.me.node, Arc::new(Hub::default()), Duration::from_nanos(raft.timing.election_timeout_max_ns));
@@ -378,6 +390,7 @@ fn start<E: Env>(
             voters: settings.voters,
             gate: Some(survey::gate(&hooks, env.clone())),
             space: hooks.space.clone(),
+            trailing_bytes,
             awaits_epoch: Arc::new(AtomicBool::new(record.is_restored && !content.has_joined)),
             snapshots_in_proportion: !settings.has_own_schedule
                 && (raft.snapshots.entries, raft.snapshots.bytes) == SNAPSHOT_AFTER,

@@ -23,10 +23,12 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 use crate::process::{DiskError, DiskOp, DiskReply};
-use crate::server::env::AboutDisk;
 use crate::server::env::tasks::lock;
-use crate::server::files::{Disk as _, Files, Leaving};
+use crate::server::env::{AboutDisk, DiskUsage};
+use crate::server::files::{Disk, Files, Leaving};
 use crate::server::stores::{GivenStores, LogOp, LogReply, MemDisk};
+use crate::store::names::reserve_name;
+use crate::store::snapshot::{parse_draft, parse_name, parse_part};
 
 /// The pause before an operation is repeated because no file could be opened.
 const RETRY: Duration = Duration::from_millis(20);
@@ -73,6 +75,26 @@ enum Volume {
     Memory(MemDisk),
 }
 
+impl Volume {
+    fn usage(&mut self) -> Option<DiskUsage> {
+        let disk: &mut dyn Disk = match self {
+            Self::Real(files) => &mut **files,
+            Self::Memory(disk) => disk,
+        };
+        let Ok(DiskReply::Files(files)) = disk.execute(&DiskOp::List) else { return None };
+        let (mut usage, reserve) = (DiskUsage { free: disk.room()?.0, ..DiskUsage::default() }, reserve_name());
+        for (file, len) in files {
+            usage.used = usage.used.saturating_add(len);
+            if parse_name(&file).is_some() {
+                usage.snapshot = usage.snapshot.max(len);
+            } else if file == reserve || parse_draft(&file).or(parse_part(&file)).is_some() {
+                usage.reserved = usage.reserved.saturating_add(len);
+            }
+        }
+        Some(usage)
+    }
+}
+
 /// The present holder of the files.
 #[derive(Debug)]
 enum FolderUse {
@@ -88,6 +110,7 @@ enum FolderUse {
 enum Job {
     Disk(DiskOp, oneshot::Sender<DiskResult>),
     Log(LogOp, oneshot::Sender<io::Result<LogReply>>),
+    Usage(oneshot::Sender<Option<DiskUsage>>),
 }
 
 impl DiskThread {
@@ -121,6 +144,13 @@ impl DiskThread {
         // A job that is refused is dropped, which ends the wait.
         let _ = self.0.0.hand_over(Job::Log(op, done));
         ended.await.unwrap_or_else(|_| Err(io::Error::other("its thread does not run")))
+    }
+
+    /// Measures the folder between two operations.
+    pub(super) async fn usage(&self) -> Option<DiskUsage> {
+        let (done, ended) = oneshot::channel();
+        self.0.0.hand_over(Job::Usage(done)).ok()?;
+        ended.await.ok()?
     }
 
     pub(in crate::server) fn stores(&self) -> &GivenStores {
@@ -168,6 +198,11 @@ impl DiskQueue {
                     let result = self.route(&mut files, &op, &done);
                     self.put_back(files);
                     let _ = done.send(result);
+                }
+                Job::Usage(done) => {
+                    let usage = files.usage();
+                    self.put_back(files);
+                    let _ = done.send(usage);
                 }
                 Job::Log(op, done) => {
                     let result = self.stores.run(&op);

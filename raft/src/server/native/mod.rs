@@ -25,7 +25,7 @@ use super::compiled::Boxed;
 use super::connecting::dialling;
 use super::connecting::names::Names;
 use super::env::tasks::lock;
-use super::env::{AboutDisk, Env, Listener, Task};
+use super::env::{AboutDisk, DiskUsage, Env, Listener, Task};
 use super::files::Files;
 use super::stores::{LogOp, LogReply, LogStore, MemDisk, SnapshotStore};
 use crate::process::{DiskError, DiskOp, DiskReply};
@@ -234,6 +234,11 @@ impl Env for Native {
 
     fn snapshot_store_failure(&self) -> Option<String> {
         self.disk_of_snapshots()?.stores().failure()
+    }
+
+    async fn disk_usage(&self) -> Option<DiskUsage> {
+        // In the queue of snapshots, no large file changes during the measurement.
+        self.disk_of_snapshots().filter(|disk| !self.has_log_store() && !disk.stores().takes(&DiskOp::List))?.usage().await
     }
 
     fn about_disk(&self) -> AboutDisk {

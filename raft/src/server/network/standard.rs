@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::{Accept, Connection, Identity, Network, Role};
 use crate::process::{DiskError, DiskOp, DiskReply};
-use crate::server::env::{AboutDisk, Env, Listener};
+use crate::server::env::{AboutDisk, DiskUsage, Env, Listener};
 use crate::server::native::Native;
 use crate::store::log_store::{LogOp, LogReply};
 use crate::types::{ClusterId, LocalTime};
@@ -121,6 +121,10 @@ impl Env for Standard {
 
     fn snapshot_store_failure(&self) -> Option<String> {
         self.native.snapshot_store_failure()
+    }
+
+    async fn disk_usage(&self) -> Option<DiskUsage> {
+        self.native.disk_usage().await
     }
 
     fn about_disk(&self) -> AboutDisk {

@@ -1,13 +1,18 @@
 //! Keeps commands and snapshots away from a member whose state machine has no room for them.
 
+use std::any::Any;
 use std::fmt;
 use std::panic::RefUnwindSafe;
 
+use bytes::Bytes;
+
 use crate::applier::command::Command;
+use crate::config::Config;
 use crate::entry::Payload;
 use crate::message::Body;
+use crate::server::env::DiskUsage;
 
-/// The room on a disk of the state machine's own. The driver asks while commands are applied, so no answer may wait for them.
+/// The room that a state machine has on its disk. The driver asks while commands are applied, so no answer may wait for them.
 pub trait Space: fmt::Debug + Send + Sync + RefUnwindSafe {
     /// Returns whether a leader may propose this command. Otherwise its client gets
     /// [`Refused::NoRoom`](crate::node::request::Refused::NoRoom).
@@ -19,6 +24,19 @@ pub trait Space: fmt::Debug + Send + Sync + RefUnwindSafe {
 
     /// The same for a leader's snapshot of this length.
     fn may_receive(&self, snapshot_bytes: u64) -> bool;
+
+    /// Fits the settings of a [`Machine`](crate::Machine) to its volume at a start, if the environment tells its usage.
+    fn fit(&self, _disk: &DiskUsage, _config: &mut Config) {}
+
+    /// Answers a query that is no command of a [`Machine`](crate::Machine). So members can ask each other about their room.
+    fn query(&self, _query: &[u8]) -> Option<Bytes> {
+        None
+    }
+
+    /// The value that [`Raft::space`](crate::Raft::space) returns.
+    fn as_any(&self) -> Option<&dyn Any> {
+        None
+    }
 }
 
 /// Returns whether there is room for the content of a peer's message; `None` if it needs none.

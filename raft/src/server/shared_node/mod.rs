@@ -199,6 +199,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         node.apply_when_asked();
         node.expect_meetings();
         node.ignores_digests = profile.gate.as_ref().is_some_and(|gate| gate.compares_states());
+        node.trailing_bytes = profile.trailing_bytes;
         if profile.snapshots_in_proportion {
             node.snapshot_in_proportion();
         }

@@ -23,6 +23,7 @@ pub struct MemDisk(Arc<Mutex<Content>>);
 #[derive(Default)]
 struct Content {
     boots: u32,
+    capacity: Option<u64>,
     files: BTreeMap<FileName, File>,
 }
 
@@ -50,6 +51,11 @@ impl MemDisk {
         BootNumber(content.boots)
     }
 
+    /// Limits the total length of the files, as a volume does. `None` lifts the limit.
+    pub fn set_capacity(&self, bytes: Option<u64>) {
+        lock(&self.0).capacity = bytes;
+    }
+
     /// The bytes of memory that the content of the files takes.
     #[must_use]
     pub fn used_bytes(&self) -> u64 {
@@ -69,6 +75,10 @@ impl fmt::Debug for MemDisk {
 }
 
 impl Disk for MemDisk {
+    fn room(&self) -> Option<(u64, u64)> {
+        lock(&self.0).room()
+    }
+
     fn execute(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError> {
         let content = &mut *lock(&self.0);
         match op {
@@ -76,10 +86,13 @@ impl Disk for MemDisk {
             DiskOp::Create { file } if content.files.contains_key(file) => return Err(DiskError::Exists),
             DiskOp::Create { file } => _ = content.files.insert(file.clone(), File::default()),
             DiskOp::Write { file, offset, bytes } | DiskOp::WriteSync { file, offset, bytes } => {
-                content.file(file)?.write(*offset, bytes).ok_or(DiskError::NoSpace)?;
+                content
+                    .growing(file, offset.saturating_add(bytes.len() as u64))?
+                    .write(*offset, bytes)
+                    .ok_or(DiskError::NoSpace)?;
             }
             DiskOp::Allocate { file, len } => {
-                let file = content.file(file)?;
+                let file = content.growing(file, *len)?;
                 file.len = file.len.max(*len);
             }
             DiskOp::Read { file, offset, len } => {
@@ -94,7 +107,7 @@ impl Disk for MemDisk {
             }
             DiskOp::Remove { file } => _ = content.files.remove(file).ok_or(DiskError::NotFound)?,
             DiskOp::Truncate { file, len } => {
-                let file = content.file(file)?;
+                let file = content.growing(file, *len)?;
                 file.bytes.truncate(usize::try_from(*len).unwrap_or(usize::MAX));
                 file.len = *len;
             }
@@ -107,6 +120,16 @@ impl Disk for MemDisk {
 impl Content {
     fn file(&mut self, name: &FileName) -> Result<&mut File, DiskError> {
         self.files.get_mut(name).ok_or(DiskError::NotFound)
+    }
+
+    /// A file, if it has room to reach this length.
+    fn growing(&mut self, name: &FileName, len: u64) -> Result<&mut File, DiskError> {
+        let (room, file) = (self.room(), self.file(name)?);
+        if room.is_some_and(|(free, _)| len.saturating_sub(file.len) > free) { Err(DiskError::NoSpace) } else { Ok(file) }
+    }
+
+    fn room(&self) -> Option<(u64, u64)> {
+        self.capacity.map(|all| (self.files.values().fold(all, |free, file| free.saturating_sub(file.len)), all))
     }
 
     fn list(&self) -> Vec<(FileName, u64)> {

@@ -5,7 +5,6 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
-use squall_raft::node::request::Refused;
 use squall_raft::server::cluster::{Addresses, Who};
 use squall_raft::server::env::Env;
 use squall_raft::server::network::Standard;
@@ -18,9 +17,6 @@ use crate::commit_log::Record;
 use crate::compiled::Boxed;
 use crate::link::{Link, other_answer};
 use crate::mutants;
-
-/// The pauses before a refused append is repeated. A full leader may hand over meanwhile, or hear that the others have room again.
-const FULL_PAUSES_MS: [u64; 5] = [10, 20, 40, 80, 160];
 
 /// A client of the distributed log. Clones are cheap, and share their connections.
 ///
@@ -97,14 +93,16 @@ impl<E: Env> DistributedLog<E> {
     pub async fn append_batch(&self, records: &[impl AsRef<[u8]>]) -> Result<Range<u64>, Error> {
         check_batch(records)?;
         let command = Command::Append(records.iter().map(|record| Bytes::copy_from_slice(record.as_ref())).collect());
-        let (env, mut pauses) = (self.cluster().env(), FULL_PAUSES_MS.into_iter());
         loop {
-            match self.link.apply(command.clone()).await {
-                Err(Failure::Refused(Refused::NoRoom)) => {
-                    env.pause_until(env.now().plus_ns(pauses.next().ok_or(Error::Full)? * 1_000_000)).await
-                }
+            match self.link.apply_if_room(command.clone()).await {
                 Err(Failure::Unknown(_)) if mutants::is_on("commit-log/unknown-append-is-repeated") => {}
-                answer => return if let Answer::Appended(offsets) = answer?? { Ok(offsets) } else { Err(other_answer()) },
+                answer => {
+                    return if let Answer::Appended(offsets) = answer?.ok_or(Error::Full)?? {
+                        Ok(offsets)
+                    } else {
+                        Err(other_answer())
+                    };
+                }
             }
         }
     }

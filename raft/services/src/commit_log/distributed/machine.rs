@@ -20,11 +20,11 @@ use tokio::sync::Notify;
 
 use super::command::{check_batch, stamped, unstamped};
 use super::generations::{Generations, NO_RECORDS, Pin, Prefixed};
-use super::peers::{STANDING, Standing};
 use super::records::{PAGE_RECORDS, Records};
 use super::room::{Gate, NO_ROOM_FOR_SNAPSHOT, Room};
 use super::{Answer, Command, Error, Usage};
 use crate::commit_log::{LogError, crc32c};
+use crate::peers::{STANDING, Standing};
 use crate::{lock, mutants};
 
 /// The folder of the records, within that of the member.
@@ -270,7 +270,7 @@ impl StateMachine for CommitLog {
 
     fn query(&self, query: &[u8]) -> Bytes {
         if query == STANDING {
-            return stamped(&Standing { credit: self.shared.room.credit(), lowest: self.head.usage.offsets.start });
+            return Standing { credit: self.shared.room.credit(), lowest: self.head.usage.offsets.start }.encode();
         }
         stamped(&match unstamped(query, "a query") {
             Ok(Command::Read { from, records_max }) => {

@@ -8,8 +8,6 @@ mod command;
 
 mod generations;
 
-mod peers;
-
 mod room;
 
 mod patches;

@@ -10,7 +10,7 @@
 //! | under 1.5 | keeps committed records in memory, as a *backlog* |
 //! | under 0.5 | takes no append from its leader |
 //!
-//! A disk that does not tell its room is full while there is a backlog. Not here: the room of the others ([`super::peers`]).
+//! A disk that does not tell its room is full while there is a backlog. Not here: the room of the others ([`crate::peers`]).
 
 use std::fmt;
 use std::panic::RefUnwindSafe;
@@ -24,8 +24,8 @@ use squall_raft::store::names::reserve_name;
 
 use super::command::is_append;
 use super::generations::{Generations, Prefixed};
-use super::peers::Budget;
 use crate::commit_log::local::Io;
+use crate::peers::Budget;
 use crate::{lock, mutants};
 
 /// The longest segment that counts here. Commands wait while a full one is synced, so it is shorter than that of a local log.

@@ -5,14 +5,15 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use squall_raft::server::env::Env;
 use squall_raft::status::ProblemKind;
 use squall_raft::types::LocalTime;
-use squall_raft::{Consistency, Failure, NodeId, Raft};
+use squall_raft::{ClusterClient, Consistency, Failure, NodeId, Raft};
 
 use super::machine::REMEDY;
-use super::peers::Peers;
-use super::{Command, CommitLog};
+use super::{Answer, Command, CommitLog};
+use crate::peers::Peers;
 use crate::{lock, mutants};
 
 /// The time between two rounds.
@@ -106,7 +107,7 @@ impl<E: Env> Upkeep<E> {
         let mut trouble = None;
         for (offsets, why) in damage.iter().filter(|_| !mutants::is_on("commit-log/damage-stays")) {
             let (start, count) = (offsets.start, usize::try_from(offsets.end - offsets.start).unwrap_or(usize::MAX));
-            let Some(records) = self.peers.read(start, count).await else {
+            let Some(records) = read_from(self.peers.reachable(), start, count).await else {
                 let end = offsets.end;
                 trouble = Some(format!(
                     "{why}; no member that answers has them; if all do answer, joins and backups need `truncate({end})` first"
@@ -130,6 +131,19 @@ impl<E: Env> Upkeep<E> {
         }
         Ok(has_repaired)
     }
+}
+
+/// Some records from an offset on, from the first member that can read them.
+async fn read_from<E: Env>(members: Vec<ClusterClient<E>>, from: u64, records_max: usize) -> Option<Vec<Bytes>> {
+    for member in members {
+        let answer = member.read_local::<CommitLog>(Command::Read { from, records_max }).await.map(|done| done.answer);
+        if let Ok(Ok(Answer::Records(records, _))) = answer
+            && !records.is_empty()
+        {
+            return Some(records);
+        }
+    }
+    None
 }
 
 impl CommitLog {

@@ -3,6 +3,7 @@
 mod indexes;
 mod keys;
 mod leases;
+mod room;
 pub mod setup;
 mod state;
 mod tables;

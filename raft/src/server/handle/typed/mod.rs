@@ -24,7 +24,7 @@ use super::encoding::rescue::decode_state;
 use super::encoding::{Format, encode, encode_checked, fingerprint};
 use super::survey::{Board, Level, Sample, Surveyed};
 use super::type_name::{former_name_of, name_of};
-use super::{Machine, Raft, Replicated};
+use super::{Machine, Raft, Replicated, Space};
 use crate::applier::snapshot::{PART_BYTES, Part, RestoreError};
 use crate::applier::{Applying, Epoch, StateMachine};
 use crate::checksum::crc32c_append;
@@ -79,6 +79,10 @@ impl<M: Machine> Replicated for M {
         inner.state()
     }
 
+    fn space(inner: &Typed<M>) -> Option<Arc<dyn Space>> {
+        inner.shared.space.clone()
+    }
+
     fn tend<E: Env>(raft: Raft<M, E>) -> impl Future<Output = ()> + Send {
         <M as Machine>::tend(raft)
     }
@@ -112,6 +116,7 @@ enum Form {
 /// The data that all copies of one member's state machine share.
 struct Shared<M> {
     board: Arc<Board>,
+    space: Option<Arc<dyn Space>>,
     trust: Arc<Mutex<Trust>>,
     failure: OnceLock<String>,
     /// States that were replaced under the node's lock. A large one takes long to drop.
@@ -156,7 +161,13 @@ impl<M: Machine> Default for Typed<M> {
     fn default() -> Self {
         let level_of = |command: &[u8]| admit_command::<M>(command).ok();
         let board = Arc::new(Board::new(Self::name(), M::VERSION, level_of, to_first_format::<M>));
-        Self::sharing(Arc::new(Shared { board, trust: Arc::default(), failure: OnceLock::new(), replaced: Mutex::default() }))
+        Self::sharing(Arc::new(Shared {
+            board,
+            space: M::new_space(),
+            trust: Arc::default(),
+            failure: OnceLock::new(),
+            replaced: Mutex::default(),
+        }))
     }
 }
 
@@ -253,7 +264,7 @@ impl<M: Machine> StateMachine for Typed<M> {
 
     fn query(&self, query: &[u8]) -> Bytes {
         match (read_command::<M>(query), self.state()) {
-            (Err(why), _) => no_answer(&why),
+            (Err(why), _) => self.shared.space.as_ref().and_then(|space| space.query(query)).unwrap_or_else(|| no_answer(&why)),
             (Ok(query), state) => state.and_then(|state| state.query(query.command)).map_or_else(
                 || {
                     no_answer(&format!(

@@ -1,6 +1,6 @@
-//! The other members, as one of them sees them: their room, and their copies of a record.
+//! The other members and their room, as one of them sees them.
 //!
-//! A truncation would wait for ever behind an append that most members cannot take. So each member tells its *credit*, and a leader
+//! A command that frees room would wait for ever after one that most members cannot take. So each member tells its *credit*, and a leader
 //! proposes no more than a quorum has promised. Members of older releases tell none, and count as having room.
 
 use std::collections::BTreeMap;
@@ -14,12 +14,13 @@ use squall_raft::status::Kind;
 use squall_raft::{ClusterClient, NodeId, Status};
 use tokio::sync::Notify;
 
-use super::command::unstamped;
-use super::{Answer, Command, CommitLog};
 use crate::lock;
 
-/// The query whose answer is a [`Standing`]. It is no [`Command`], because its answer differs from member to member.
-pub(super) const STANDING: &[u8] = b"STANDING1";
+/// The query whose answer is a [`Standing`]. It is no command, because its answer differs from member to member.
+pub(crate) const STANDING: &[u8] = b"STANDING1";
+
+/// The beginning of that answer. The commit log had it first.
+const STAMP: &[u8] = b"LOG1";
 
 const PATIENCE: Duration = Duration::from_secs(2);
 const PAUSE_NS: u64 = 500_000_000;
@@ -28,15 +29,27 @@ const PAUSE_NS: u64 = 500_000_000;
 const UNASKED_BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct Standing {
+pub(crate) struct Standing {
     pub credit: u64,
-    /// Its lowest offset. The truncation up to there is committed.
+    /// The lowest offset of a commit log. The truncation up to there is committed.
     pub lowest: u64,
 }
 
-/// The bytes of appends that this member may still propose.
+impl Standing {
+    pub fn encode(&self) -> Bytes {
+        let mut bytes = STAMP.to_vec();
+        ciborium::into_writer(self, &mut bytes).expect("numbers can be encoded");
+        bytes.into()
+    }
+
+    fn decode(bytes: &[u8]) -> Option<Self> {
+        ciborium::from_reader(bytes.strip_prefix(STAMP)?).ok()
+    }
+}
+
+/// The bytes of commands that this member may still propose.
 #[derive(Default)]
-pub(super) struct Budget {
+pub(crate) struct Budget {
     account: Mutex<Account>,
     runs_low: Notify,
 }
@@ -83,6 +96,7 @@ impl Budget {
     }
 
     /// No member needs the records before this offset any more.
+    #[cfg(feature = "commit-log")]
     pub fn lowest(&self) -> u64 {
         lock(&self.account).lowest
     }
@@ -106,17 +120,17 @@ impl Budget {
         let account = &mut *lock(&self.account);
         account.ceilings.remove(&id);
         if let Some(answer) = answer {
-            let Standing { credit, lowest } = unstamped(&answer, "an answer").unwrap_or(Standing { credit: u64::MAX, lowest: 0 });
+            let Standing { credit, lowest } = Standing::decode(&answer).unwrap_or(Standing { credit: u64::MAX, lowest: 0 });
             account.ceilings.insert(id, spent.saturating_add(credit));
             account.lowest = account.lowest.max(lowest);
         }
     }
 }
 
-/// A link to each other member that has records, by its id and its address.
-pub(super) struct Peers<E: Env>(pub BTreeMap<(NodeId, String), Peer<E>>);
+/// A link to each other member that has a state, by its id and its address.
+pub(crate) struct Peers<E: Env>(pub BTreeMap<(NodeId, String), Peer<E>>);
 
-pub(super) struct Peer<E: Env>(ClusterClient<E>, E::Task);
+pub(crate) struct Peer<E: Env>(ClusterClient<E>, E::Task);
 
 impl<E: Env> Drop for Peer<E> {
     fn drop(&mut self) {
@@ -140,19 +154,9 @@ impl<E: Env> Peers<E> {
         account.needed = account.voters.len().div_ceil(2);
     }
 
-    /// Some records from an offset on, from the first member that can read them.
-    pub fn read(&self, from: u64, records_max: usize) -> impl Future<Output = Option<Vec<Bytes>>> + use<E> {
-        let clients = Vec::from_iter(self.0.values().map(|peer| peer.0.clone()).filter(|client| client.troubles().is_empty()));
-        async move {
-            for client in clients {
-                let answer = client.read_local::<CommitLog>(Command::Read { from, records_max }).await.map(|done| done.answer);
-                if let Ok(Ok(Answer::Records(records, _))) = answer
-                    && !records.is_empty()
-                {
-                    return Some(records);
-                }
-            }
-            None
-        }
+    /// The clients of the members that answer.
+    #[cfg(feature = "commit-log")]
+    pub fn reachable(&self) -> Vec<ClusterClient<E>> {
+        self.0.values().map(|peer| peer.0.clone()).filter(|client| client.troubles().is_empty()).collect()
     }
 }
