@@ -23,6 +23,8 @@ pub struct PlanExtras {
     pub drills: bool,
     /// The settings of the fault `Deploy`. With it the plan runs handles, and otherwise bare nodes.
     pub deployment: Option<Deployment>,
+    /// Set if databases take light snapshots. The fault `LightSnapshots` turns it on.
+    pub light_snapshots: bool,
 }
 
 /// The drawn fields of [`What::Deploy`].
@@ -59,6 +61,7 @@ impl PlanExtras {
         Self {
             drills: !plan.never.contains(&Mark::Drilled),
             deployment: plan.faults.iter().find_map(|fault| deployment(plan, &fault.what)),
+            light_snapshots: plan.faults.iter().any(|fault| matches!(fault.what, What::LightSnapshots {})),
         }
     }
 }

@@ -205,13 +205,13 @@ impl Exploration {
             Some((general, others + shares[general]))
         };
         if let (Some((bare, bare_runs)), Some((handles, handle_runs))) = (double(false), double(true)) {
-            // The missing runs go round, and a scenario with `swarm: true` gets several in each round.
-            let turns = |(at, scenario): (usize, &Explored)| {
-                let count = if at == handles { 8 } else { 1 + 2 * usize::from(scenario.swarm) };
-                std::iter::repeat_n(at, count * usize::from(has_handles(&scenario.name)))
-            };
-            let round = self.scenarios.iter().enumerate().flat_map(turns).cycle();
-            round.zip(handle_runs..bare_runs / (HANDLES_ONE_IN - 1)).for_each(|(at, _)| shares[at] += 1);
+            // The general scenario gets every other missing run. The rest go round, and one with `swarm: true` gets three in each round.
+            let is_other = |(at, scenario): &(usize, &Explored)| *at != handles && has_handles(&scenario.name);
+            let turns = |(at, scenario): (usize, &Explored)| std::iter::repeat_n(at, if scenario.swarm { 3 } else { 1 });
+            let mut others = self.scenarios.iter().enumerate().filter(is_other).flat_map(turns).cycle();
+            for run in 0..(bare_runs / (HANDLES_ONE_IN - 1)).saturating_sub(handle_runs) {
+                shares[if run.is_multiple_of(2) { handles } else { others.next().unwrap_or(handles) }] += 1;
+            }
             shares[bare] += (handle_runs * (HANDLES_ONE_IN - 1)).saturating_sub(bare_runs);
         }
         let cheap = shares.iter_mut().zip(&self.scenarios).filter(|(_, scenario)| scenario.name == GENERAL);
@@ -363,6 +363,8 @@ mod tests {
         let jobs =
             Exploration::new(7, Shard::default(), names.map(|name| Explored::new(name, String::new(), false)).collect()).jobs();
         assert!((2..12).all(|at| jobs.iter().filter(|job| job.scenario == at).count() > 8));
+        let runs_of = |scenarios: std::ops::Range<usize>| jobs.iter().filter(|job| scenarios.contains(&job.scenario)).count();
+        assert!(runs_of(1..2) >= runs_of(2..12), "the general scenario has half of them");
         for part in [&jobs[..], &jobs[..200]] {
             let handles = part.iter().filter(|job| (1..12).contains(&job.scenario)).count() as u64;
             let general = part.iter().filter(|job| job.scenario == 0).count() as u64;

@@ -25,7 +25,7 @@ fn its_plans_are_valid_and_have_every_row_of_the_tables() {
             }
         }
     }
-    assert_eq!((kinds, events), (What::bare_kinds().collect(), Event::ALL.into()));
+    assert_eq!((kinds, events), (What::bare_kinds().chain(["light_snapshots"]).collect(), Event::ALL.into()));
     settings.retain(|_, values| values.len() < 2);
     assert_eq!(settings, BTreeMap::new());
 }

@@ -439,7 +439,7 @@ impl Faults {
                 outputs.actions.extend(links.into_iter().map(|(from, to)| Action::Trap { from, to, trap: trap.clone() }));
                 (Hit::Nothing, nodes)
             }
-            What::QuietHealing(_) => (Hit::Nothing, cluster.ids().collect()),
+            What::QuietHealing(_) | What::LightSnapshots { .. } => (Hit::Nothing, cluster.ids().collect()),
             What::Bandwidth { from, to, bytes_per_second } => {
                 let (links, nodes) = directed(from, to, cluster, stream);
                 (Hit::Bandwidth(links, bytes_per_second.low), nodes)

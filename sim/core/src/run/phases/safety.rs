@@ -61,7 +61,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         }
         if let What::QuietHealing(quiet) = fault.what {
             self.healing.quiet = self.healing.quiet.max(Some(quiet));
-        } else if fault.what.family() != Family::Clock {
+        } else if fault.what.family() != Family::Clock && !matches!(fault.what, What::LightSnapshots { .. }) {
             self.judge.sight_mut().marks.fault_began();
         }
         let hits_leader = leader.is_some_and(|leader| nodes.contains(&leader));

@@ -11,12 +11,17 @@ use squall_raft::types::NodeId;
 
 use super::hooks::EngineHooks;
 use super::subject::Subject;
+use crate::extras::PlanExtras;
 use crate::plan::Plan;
 use crate::run::context::Context;
 
 /// The state machine of a node's first start.
 pub(super) fn empty<S: Subject>(plan: &Plan, subject: &S) -> S::Machine {
-    let machine = if plan.engine.database { subject.database() } else { subject.machine() };
+    let machine = match (plan.engine.database, PlanExtras::of(plan).light_snapshots) {
+        (false, _) => subject.machine(),
+        (true, false) => subject.database(),
+        (true, true) => subject.light_database(),
+    };
     subject.refusing_snapshots(machine, plan.engine.refused_snapshots_ppm)
 }
 

@@ -38,6 +38,11 @@ pub trait Subject: Clone + Send + 'static {
         self.machine()
     }
 
+    /// The same for runs that also have the fault `LightSnapshots`. The default is [`Self::database`].
+    fn light_database(&self) -> Self::Machine {
+        self.database()
+    }
+
     /// The database that a restart would open if its node crashed now. `None` if this one has never persisted its state: the node
     /// then finds the database from which it started.
     fn after_crash(&self, database: &Self::Machine) -> Option<Self::Machine> {
@@ -117,6 +122,10 @@ impl Subject for KvSubject {
 
     fn database(&self) -> Kv {
         Kv::database()
+    }
+
+    fn light_database(&self) -> Kv {
+        Kv::database().with_light_snapshots()
     }
 
     fn after_crash(&self, database: &Kv) -> Option<Kv> {

@@ -1,4 +1,4 @@
-//! The second part of the table of faults: the life of a deployment. Not here: its rules ([`super::deployment`]).
+//! The second part of the table of faults: those that `Anything` never draws. Not here: the rules of a deployment ([`super::deployment`]).
 
 /// Makes the table from the given rows and these.
 macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
@@ -271,6 +271,19 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
             asks_for: [Capability::Deployment],
             general: [],
             fields(v): v.target(None, who),
+        }
+    }
+
+    /// The bundled store's databases take light snapshots, during the whole run. It is a fault because `Engine` cannot grow.
+    #[non_exhaustive]
+    LightSnapshots {} = ["light_snapshots"] in Process {
+        Self::LightSnapshots {} => {
+            kind: "light_snapshots",
+            is_instant: true,
+            is_in_atlas: false,
+            asks_for: [Capability::Snapshot],
+            general: [],
+            fields(v): {},
         }
     }
 } } }
