@@ -36,9 +36,18 @@ impl<S: StateMachine> Node<S> {
         out.observe(Observation::StatePersisted { last });
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
         snapshots.publish(header);
-        let mut sink = EffectSink { store: &mut self.store, outbox, waiting, snapshots, out };
-        core.handle(now, core::Input::Snapshot(SnapshotInput::Kept { last, purge_to }), &mut sink);
+
+        // A follower that waits for a state without a file will get a later one, so it must not hold back the purge.
         let streams = snapshots.has_streams;
+        let waits_in_vain = |to, sent| !streams && sent < last && !snapshots.can_send(sent) && !core.membership().is_witness(to);
+        let followers = Vec::from_iter(core.shipments().filter(|(to, sent, _)| waits_in_vain(*to, *sent)));
+        let mut sink = EffectSink { store: &mut self.store, outbox, waiting, snapshots, out };
+        for (to, ..) in followers {
+            core.offer_snapshot(core.snapshot().max(last));
+            core.handle(now, core::Input::Snapshot(SnapshotInput::Read { to, part: None }), &mut sink);
+        }
+
+        core.handle(now, core::Input::Snapshot(SnapshotInput::Kept { last, purge_to }), &mut sink);
         snapshots.remove_stale(|file| core.log().holds(file) && !streams || file.index > last.index || core.is_sending(file));
         if !snapshots.can_send(core.snapshot()) {
             let offered = core.snapshot();

@@ -17,7 +17,9 @@ use crate::run::context::Context;
 
 /// The state machine of a node's first start.
 pub(super) fn empty<S: Subject>(plan: &Plan, subject: &S) -> S::Machine {
-    let machine = match (plan.engine.database, PlanExtras::of(plan).light_snapshots) {
+    // A light snapshot replaces the log, so its database must be able to save each state.
+    let is_light = PlanExtras::of(plan).light_snapshots && plan.engine.refused_snapshots_ppm == 0;
+    let machine = match (plan.engine.database, is_light) {
         (false, _) => subject.machine(),
         (true, false) => subject.database(),
         (true, true) => subject.light_database(),
