@@ -48,8 +48,8 @@ impl<E: Env> Upkeep<'_, E> {
 
     async fn keep_measuring(&self) {
         let (mut peers, mut deletion) = (Peers(BTreeMap::new()), None);
-        loop {
-            peers.follow(self.raft.env(), &self.raft.status(), &self.room.budget);
+        while let Ok(client) = self.raft.client() {
+            peers.follow(client, &self.raft.status(), &self.room.budget);
             // The next round repeats whatever has failed.
             if let Some((level, usage)) = self.measure().await {
                 self.act_on(&level);

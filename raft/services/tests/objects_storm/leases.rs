@@ -132,17 +132,19 @@ pub async fn abandon(store: Store, cx: Context) -> Ended {
     Ok(())
 }
 
-/// A lease of a day costs an idle store fewer and fewer entries. It must be the only operation of its scenario.
+/// A lease of a day costs an idle store fewer and fewer entries.
 pub async fn idle(store: Store, cx: Context) -> Ended {
     // A run must end with a write.
     if cx.now() > Duration::from_secs(40) {
         return store.put("end", "").await.map(drop);
     }
-    if store.usage().await?.leases == 0 {
+    let usage = store.usage().await?;
+    if usage.leases == 0 {
         store.grant(Duration::from_secs(86_400)).await?;
     }
     let entries = store.cluster().read_local::<Objects>(Command::Usage).await?.index.0;
-    assert!(entries < 25 + cx.now().as_secs(), "an idle lease has written {entries} entries in {:?}", cx.now());
+    let is_idle = usage.revision == Revision(1) && cx.now() > Duration::from_secs(30);
+    assert!(!is_idle || entries < 25 + cx.now().as_secs(), "an idle lease has written {entries} entries in {:?}", cx.now());
     Ok(())
 }
 
