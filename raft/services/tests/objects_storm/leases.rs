@@ -134,18 +134,17 @@ pub async fn abandon(store: Store, cx: Context) -> Ended {
 
 /// A lease of a day costs an idle store fewer and fewer entries.
 pub async fn idle(store: Store, cx: Context) -> Ended {
-    // A run must end with a write.
-    if cx.now() > Duration::from_secs(40) {
-        return store.put("end", "").await.map(drop);
-    }
-    let usage = store.usage().await?;
-    if usage.leases == 0 {
+    let Some(began) = store.get("began").await? else {
         store.grant(Duration::from_secs(86_400)).await?;
-    }
+        return store.put("began", cx.now().as_secs().to_le_bytes()).await.map(drop);
+    };
+    let seconds = cx.now().as_secs().saturating_sub(u64::from_le_bytes(began.value[..].try_into().expect("it is a number")));
     let entries = store.cluster().read_local::<Objects>(Command::Usage).await?.index.0;
-    let is_idle = usage.revision == Revision(1) && cx.now() > Duration::from_secs(30);
-    assert!(!is_idle || entries < 25 + cx.now().as_secs(), "an idle lease has written {entries} entries in {:?}", cx.now());
-    Ok(())
+    let is_idle = store.usage().await?.revision == Revision(2) && seconds > 30;
+    assert!(!is_idle || entries < 25 + seconds, "an idle lease has written {entries} entries in {seconds} s");
+
+    // A run must end with a write.
+    if seconds > 38 { store.put("end", "").await.map(drop) } else { Ok(()) }
 }
 
 /// Only the time between two quick writes counts against the bound, because the cluster had a quorum then.
