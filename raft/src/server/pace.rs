@@ -1,7 +1,7 @@
 //! Fits the driver's default times to a slow cluster.
 //!
 //! The constants of the driver suit a longest election timeout of up to one second. Above it, they all grow in proportion
-//! ([`Scale`]). A client learns that timeout from handshakes, and also measures how long responses take ([`Pace`]).
+//! (`Scale`). A client learns that timeout from handshakes, and also measures how long responses take ([`Pace`]).
 //!
 //! Leases and the limits that a user has set never pass through here.
 

@@ -148,6 +148,7 @@ mod tests {
         ("ClusterClient::pace", "it is hidden"),
         ("ClusterClient::statuses_with_pace", "it is hidden"),
         ("Raft::report", "the storm of the commit log calls it"),
+        ("Raft::space", "the storm of the object store calls it"),
         ("ClusterClient::cluster", "the storm of the commit log calls it"),
     ];
 
