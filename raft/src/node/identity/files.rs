@@ -65,7 +65,7 @@ impl Files {
         }
     }
 
-    /// Lets the next write go to a damaged file. If one is under way, it or its successor goes there anyway.
+    /// Lets the next write go to a damaged file. If one is in flight, it or its successor goes there anyway.
     #[cfg(feature = "driver")]
     pub fn write_again(&mut self, file: &FileName) {
         self.is_behind = true;

@@ -107,7 +107,7 @@ pub(super) struct SharedNode<S: StateMachine, E: Env> {
 /// Disk operations, and the environment that carries them out.
 pub(super) type DiskQueue<E> = (E, mpsc::Receiver<(OpId, DiskOp)>);
 
-/// The most operations that a node has under way beside its log: two writes of snapshots, a read for a follower, one for
+/// The most operations that a node has in flight beside its log: two writes of snapshots, a read for a follower, one for
 /// itself, and a write of an identity file.
 const SNAPSHOT_OPS: usize = 5;
 

@@ -33,7 +33,7 @@ use crate::store::rereads::{BadRead, Condition, Rereads};
 
 const SECOND_NS: u64 = 1_000_000_000;
 
-/// The pause before each round of either loop. It keeps an idle member far below 1 % of a core.
+/// The pause before each round of either loop. A removed file must be noticed within 5 s.
 const ROUND_NS: u64 = 4 * SECOND_NS;
 
 /// The pause after a failed read. Errors that pass sooner are no problem.

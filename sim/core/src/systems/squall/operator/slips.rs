@@ -167,7 +167,7 @@ impl<S: Subject> EngineHooks<S> {
         self.slips.nodes.get(&node.0).is_some_and(|slips| slips.is_edited)
     }
 
-    /// Returns whether a disk fault may hit a node beside its slips, and notes it. A node that has lost both of its identity
+    /// Returns whether a disk fault may coincide with operator errors, and notes it. A node that has lost both identity
     /// files has only its settings, so nobody could notice that these were edited. It would also take an impostor for the member.
     pub(crate) fn admit_beside_slips(&mut self, cx: &Context<'_, S>, node: NodeId, fault: &DiskFault) -> bool {
         let damages_files = matches!(fault, DiskFault::Misdirect { writes: 1.., .. } | DiskFault::Rot { .. });
