@@ -28,22 +28,29 @@ pub(super) type Guess = fn(&[u8]) -> Option<(String, &[u8])>;
 
 /// Decodes exactly one value, and passes it to `then` on a stack that is large enough to drop it.
 pub(super) fn read<T: DeserializeOwned, R>(bytes: &[u8], limits: Limits, then: impl Fn(T) -> R) -> Result<R, String> {
+    read_noting_skips(bytes, limits, |value, _| then(value))
+}
+
+/// Like [`read`], and also passes the first field that a struct has skipped. Serde hides those of tagged and flattened types.
+pub(super) fn read_noting_skips<T: DeserializeOwned, R>(
+    bytes: &[u8],
+    limits: Limits,
+    then: impl Fn(T, Option<&[u8]>) -> R,
+) -> Result<R, String> {
     let second = Format::of(bytes) == Format::Second;
     let (input, limited) = (Input(&bytes[usize::from(second)..]), matches!(limits, Limits::Oldest) && !second);
     let guesses = if let Limits::Guessing(guesses) = limits { guesses } else { &[] };
     let is_stored = matches!(limits, Limits::Stored);
     with_enough_stack(|depth| {
-        let mut reader = Reader { input, depth, second, limited, is_stored, guesses, hints_left: bytes.len() };
+        let mut reader = Reader { second, limited, is_stored, guesses, hints_left: bytes.len(), ..Reader::new(input, depth) };
         let value = T::deserialize(&mut reader)?;
-        if reader.input.0.is_empty() || is_stored { Ok(then(value)) } else { Err(malformed()) }
+        if reader.input.0.is_empty() || is_stored { Ok(then(value, reader.skipped)) } else { Err(malformed()) }
     })
 }
 
 /// Decodes a shallow value of the first format at the beginning of some bytes.
 pub(super) fn read_first<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
-    let (input, depth) = (Input(bytes), &mut Depth::default());
-    T::deserialize(&mut Reader { input, depth, second: false, limited: false, is_stored: false, guesses: &[], hints_left: 0 })
-        .ok()
+    T::deserialize(&mut Reader::new(Input(bytes), &mut Depth::default())).ok()
 }
 
 struct Reader<'de> {
@@ -56,9 +63,27 @@ struct Reader<'de> {
     guesses: &'static [Guess],
     /// Types allocate by size hints. Each entry takes a byte, so all honest hints together are at most the length of the input.
     hints_left: usize,
+    /// The name that was read last.
+    name: Option<&'de [u8]>,
+    skipped: Option<&'de [u8]>,
 }
 
 impl<'de> Reader<'de> {
+    #[inline]
+    const fn new(input: Input<'de>, depth: &'de mut Depth) -> Self {
+        Self {
+            input,
+            depth,
+            second: false,
+            limited: false,
+            is_stored: false,
+            guesses: &[],
+            hints_left: 0,
+            name: None,
+            skipped: None,
+        }
+    }
+
     #[inline]
     fn enter(&mut self) -> Result<(), Error> {
         if self.limited && self.depth.containers() >= OLDEST_LEVELS_MAX {
@@ -178,7 +203,11 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
     forward!(deserialize_unit: deserialize_unit_struct(&str));
     forward!(deserialize_seq: deserialize_tuple(usize), deserialize_tuple_struct(&str, usize));
     forward!(deserialize_map: deserialize_struct(&str, &[&str]));
-    forward!(deserialize_any: deserialize_ignored_any());
+
+    fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.skipped = self.skipped.or(self.name);
+        self.deserialize_any(visitor)
+    }
 
     fn is_human_readable(&self) -> bool {
         self.second
@@ -337,7 +366,10 @@ impl<'de> Deserializer<'de> for &mut Reader<'de> {
 
     fn deserialize_identifier<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
         match (self.input.untagged()?, self.second) {
-            (Head::Text(Some(len)), _) => self.lend_text(len, visitor),
+            (Head::Text(Some(len)), _) => {
+                self.name = self.input.0.get(..len);
+                self.lend_text(len, visitor)
+            }
             (Head::Bytes(Some(len)), _) => self.lend_bytes(len, visitor),
             // The keys of a flattened map.
             (Head::Positive(number), true) => visitor.visit_u64(number),

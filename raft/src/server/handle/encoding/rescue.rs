@@ -8,8 +8,8 @@ use core::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV4, SocketAddr
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::read::{Guess, Limits, read, read_first};
-use super::{Format, decode, encode_as};
+use super::read::{Guess, Limits, read, read_first, read_noting_skips};
+use super::{Format, encode_as};
 
 /// A variant `V4` or `V6` is nearly always an address. A bare list of small numbers may be anything, so it is tried last.
 /// It is a static, because the functions in a constant would be generated in each crate that uses it.
@@ -18,11 +18,20 @@ static GUESSES: [&[Guess]; 2] = [
     &[text::<IpAddr>, text::<SocketAddr>, text::<Ipv4Addr>, text::<Ipv6Addr>, text::<SocketAddrV4>, text::<SocketAddrV6>],
 ];
 
-/// Like [`decode`], for the state in a snapshot.
-pub(in super::super) fn decode_state<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
+/// Decodes the state in a snapshot. `skipped` gets the name of the first field that the type has dropped.
+pub(in super::super) fn decode_state<T: Serialize + DeserializeOwned>(
+    bytes: &[u8],
+    skipped: &dyn Fn(&[u8]),
+) -> Result<T, String> {
     let is_same = |state: &T| encode_as(Format::First, state, Vec::new()).is_ok_and(|again| counts(&again) == counts(bytes));
     let rescue = |guesses| read(bytes, Limits::Guessing(guesses), |state| Some(state).filter(is_same)).ok().flatten();
-    decode(bytes).or_else(|why| GUESSES.into_iter().find_map(rescue).ok_or(why))
+    let decoded = read_noting_skips(bytes, Limits::Own, |state, field| {
+        if let Some(field) = field {
+            skipped(field);
+        }
+        state
+    });
+    decoded.or_else(|why| GUESSES.into_iter().find_map(rescue).ok_or(why))
 }
 
 fn text<T: Serialize + DeserializeOwned + ToString>(bytes: &[u8]) -> Option<(String, &[u8])> {

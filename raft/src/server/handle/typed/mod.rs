@@ -11,7 +11,7 @@ pub(super) mod layout;
 mod pieces;
 
 use std::cell::{Cell, OnceCell};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, Once, OnceLock};
 
 use bytes::Bytes;
 
@@ -119,6 +119,8 @@ struct Shared<M> {
     space: Option<Arc<dyn Space>>,
     trust: Arc<Mutex<Trust>>,
     failure: OnceLock<String>,
+    /// Each piece of a snapshot may have the same unknown field.
+    warning: Once,
     /// States that were replaced under the node's lock. A large one takes long to drop.
     replaced: Mutex<Vec<M>>,
 }
@@ -166,6 +168,7 @@ impl<M: Machine> Default for Typed<M> {
             space: M::new_space(),
             trust: Arc::default(),
             failure: OnceLock::new(),
+            warning: Once::new(),
             replaced: Mutex::default(),
         }))
     }
@@ -204,6 +207,10 @@ impl<M: Machine> Typed<M> {
         ));
     }
 
+    fn decode(&self, bytes: &[u8]) -> Result<M, String> {
+        decode_state(bytes, &|field| warn_of_dropped_field(&self.shared.warning, Self::name(), field))
+    }
+
     /// Adds a piece of a snapshot to the state.
     fn restore_piece(&mut self, part: &[u8]) -> Result<(), RestoreError> {
         // `state` would drop replaced states, and the node's lock is held.
@@ -211,7 +218,7 @@ impl<M: Machine> Typed<M> {
             self.state();
         }
         let mut state = self.state.take().unwrap_or_default();
-        let merged = decode_state(part).and_then(|piece| state.merge(piece));
+        let merged = self.decode(part).and_then(|piece| state.merge(piece));
         self.state = OnceCell::from(state);
         merged.inspect_err(|why| self.fail_to_decode(why)).map_err(RestoreError::new)
     }
@@ -224,7 +231,7 @@ impl<M: Machine> Typed<M> {
             let state = match &self.pieces {
                 Some(pieces) => pieces.state(),
                 None if self.encoded.is_empty() => Ok(M::default()),
-                None => decode_state(&self.encoded),
+                None => self.decode(&self.encoded),
             };
             match state {
                 Ok(state) => drop(self.state.set(state)),
@@ -233,6 +240,19 @@ impl<M: Machine> Typed<M> {
         }
         self.state.get().filter(|_| self.failure().is_none())
     }
+}
+
+/// A halt would refuse folders that earlier releases open, and the field may have been removed on purpose.
+#[cold]
+fn warn_of_dropped_field(once: &Once, machine: &str, field: &[u8]) {
+    once.call_once(|| {
+        tracing::warn!(
+            target: "squall",
+            "found the field {:?} in a snapshot, which {machine} does not read, so its data is dropped; if it was renamed, \
+             stop this member before its next snapshot, and add `#[serde(alias)]`",
+            String::from_utf8_lossy(field)
+        );
+    });
 }
 
 impl<M: Machine> StateMachine for Typed<M> {

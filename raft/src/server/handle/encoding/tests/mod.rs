@@ -73,9 +73,24 @@ fn a_state_that_the_oldest_release_could_not_read_back_opens_unless_a_guess_woul
         let (state, mut bytes) = ((HOME, Flat { id: 1, rest: Tagged::Full { value } }), Vec::new());
         ciborium::into_writer(&state, &mut bytes).expect("it is written");
         assert!(decode::<(IpAddr, Flat<Tagged<T>>)>(&bytes).is_err());
-        rescue::decode_state(&bytes).map(|copy| state == copy)
+        rescue::decode_state(&bytes, &|_| ()).map(|copy| state == copy)
     }
     assert_eq!(rescued((HOME, SocketAddr::from(([1_u16; 8], 7)), [1_u8; 4], (), None::<u8>)), Ok(true));
     assert_eq!(rescued((Ipv4Addr::LOCALHOST, [1_u8; 5])), Ok(true));
     assert!(rescued((Ipv4Addr::LOCALHOST, Either::<String, _>::Right([1_u8; 4]))).is_err());
+}
+
+#[test]
+fn a_field_that_a_state_drops_is_named() {
+    values! {
+        struct Old { kept: u8, quantity: u8 }
+        struct Renamed { kept: u8, #[serde(default)] count: u8 }
+        struct Aliased { kept: u8, #[serde(alias = "quantity")] count: u8 }
+    }
+    fn dropped<T: Serialize + DeserializeOwned>() -> Vec<u8> {
+        let (bytes, name) = (encode(&vec![Old { kept: 1, quantity: 2 }], Vec::new()).unwrap(), std::cell::Cell::default());
+        rescue::decode_state::<Vec<T>>(&bytes, &|field| name.set(field.to_vec())).unwrap();
+        name.take()
+    }
+    assert_eq!([dropped::<Old>(), dropped::<Renamed>(), dropped::<Aliased>()], [&b""[..], b"quantity", b""]);
 }
