@@ -15,8 +15,11 @@ use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 
+use rustix::fs::{Access, AtFlags, CWD};
+use rustix::io::Errno;
+
 use super::real::list;
-use super::{Failure, Files, failed, leaving, private};
+use super::{Failure, Files, failed, leaving, peers, private};
 use crate::checksum::crc32c;
 use crate::store::format::SECTOR_BYTES;
 use crate::store::log_store::MARKER;
@@ -146,12 +149,29 @@ impl Folder {
 
 /// The reason why a start would refuse the folder of a running server, apart from the files that the server uses.
 pub(in crate::server) fn obstacle_to_start(log: &Path) -> Option<String> {
+    let folder = log.parent()?;
     // Other errors may pass, such as a lack of descriptors.
-    if let Err(error @ (OpenError::BootDamaged { .. } | OpenError::BootMissing { .. })) = last_boot(log.parent()?, log) {
+    if let Err(error @ (OpenError::BootDamaged { .. } | OpenError::BootMissing { .. })) = last_boot(folder, log) {
         return Some(format!("{error}; run `squallctl wal repair` before the next start"));
     }
-    let (file, _) = list(log).ok()?.into_iter().find(|(file, _)| Owner::of(file) == Owner::Unknown && &*file.0 != MARKER)?;
-    Some(format!("{}: found an unknown file, expected only those of the log; move it elsewhere", log.join(&*file.0).display()))
+
+    let names = Vec::from_iter(list(log).into_iter().flatten().map(|(file, _)| file));
+    if let Some(file) = names.iter().find(|file| Owner::of(file) == Owner::Unknown && &*file.0 != MARKER) {
+        let path = log.join(&*file.0);
+        return Some(format!("{}: found an unknown file, expected only those of the log; move it elsewhere", path.display()));
+    }
+
+    let in_log = names.iter().filter(|file| matches!(Owner::of(file), Owner::Segment(_) | Owner::Identity));
+    let mut written =
+        [folder.to_owned(), log.to_owned(), folder.join(LOCK)].into_iter().chain(in_log.map(|file| log.join(&*file.0)));
+    written.find_map(|path| missing_right(&path)).or_else(|| peers::mistake_in(folder))
+}
+
+/// An open file stays usable after its owner or its mode has changed, but the next start must open it again.
+fn missing_right(path: &Path) -> Option<String> {
+    let error = rustix::fs::accessat(CWD, path, Access::READ_OK | Access::WRITE_OK, AtFlags::EACCESS).err()?;
+    let lasts = [Errno::ACCESS, Errno::ROFS].contains(&error);
+    lasts.then(|| format!("{}: cannot be opened for writing: {error}; correct its owner, its mode or its mount", path.display()))
 }
 
 /// Removes files that the recovery would remove first: unfinished snapshots, and segments that got space but no header. The

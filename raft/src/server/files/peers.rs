@@ -17,6 +17,8 @@ use crate::server::native::work_thread::WorkThread;
 use crate::status::Status;
 use crate::types::NodeId;
 
+const NAME: &str = "peers";
+
 const HEAD: &str = "# One member on each line: its id and its address. If members have moved and cannot find each other, correct the\n\
                     # addresses here. A running member reads this file each second. It does not change who is a member.\n";
 
@@ -70,7 +72,7 @@ pub(in crate::server) struct PeersFile {
 impl PeersFile {
     /// Reads the file of a folder, if there is one.
     pub fn open(folder: &Path) -> Result<Self, String> {
-        Self::at(Arc::new(InFolder(folder.join("peers"), WorkThread::default())))
+        Self::at(Arc::new(InFolder(folder.join(NAME), WorkThread::default())))
     }
 
     pub fn at(place: Arc<dyn PeersPlace>) -> Result<Self, String> {
@@ -118,9 +120,22 @@ impl PeersFile {
     }
 }
 
+/// The reason why a start would refuse the file of this folder.
+pub(super) fn mistake_in(folder: &Path) -> Option<String> {
+    let path = folder.join(NAME);
+    match fs::read(&path) {
+        // Other errors may pass, such as a lack of descriptors.
+        Err(error) if !matches!(error.kind(), ErrorKind::PermissionDenied | ErrorKind::IsADirectory) => None,
+        content => addresses_in(&path, content).err(),
+    }
+}
+
 fn read(place: &dyn PeersPlace) -> Result<Addresses, String> {
-    let path = place.path();
-    match place.read() {
+    addresses_in(place.path(), place.read())
+}
+
+fn addresses_in(path: &Path, content: io::Result<Vec<u8>>) -> Result<Addresses, String> {
+    match content {
         Ok(bytes) => parse(&decode(&bytes)).map_err(|(line, why)| format!("{}:{line}: {why}", path.display())),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(Addresses::new()),
         Err(error) => Err(format!("{}: cannot be read: {error}", path.display())),

@@ -10,6 +10,7 @@ use crate::node::FailedWrites;
 use crate::process::DiskError;
 use crate::store::StoreError;
 use crate::store::log_store::MARKER;
+use crate::store::names::Owner;
 use crate::types::NodeId;
 
 /// The remedy for a handle whose own folder is lost. The folder at hand may be the last copy of the data, so it is kept in each case.
@@ -138,6 +139,13 @@ impl Halted {
                     format!("{reason}: found no log{place}, expected that of a member of cluster {cluster}; mount its volume")
                 }
             }),
+            (Some(StoreError::UnknownFile { file }), _)
+                if matches!(Owner::of(file), Owner::Snapshot(_) | Owner::SnapshotAside(_)) =>
+            {
+                Some(format!(
+                    "the log is missing: found {file}{place}, expected segments beside it; start the member with its whole folder"
+                ))
+            }
             // Its operator has sent the renewal already.
             _ if !self.has_handle && reason == Objection::Renewed.reason() => None,
             _ => {
@@ -187,6 +195,13 @@ mod tests {
             has_handle: false,
             failed_writes: FailedWrites::default(),
         }
+    }
+
+    #[test]
+    fn a_snapshot_without_segments_is_a_missing_log() {
+        let file = crate::store::snapshot::file_name(crate::types::LogId::new(1, 9));
+        let text = halted(StoreError::UnknownFile { file }).to_string();
+        assert!(text.contains("the log is missing") && !text.contains("unknown"), "{text}");
     }
 
     #[test]

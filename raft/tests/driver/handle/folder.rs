@@ -102,6 +102,7 @@ async fn files_that_need_an_operator_are_named_until_they_are_right() {
     let case = async |case, name: &str, words| {
         let (raft, _, folder) = member(case, "member").await;
         let file = folder.join(name);
+        until("the first `peers`", || folder.join("peers").exists()).await;
         let before = fs::read(&file);
         fs::write(&file, "something else").unwrap();
         assert_says(eventually(case, || problem(&raft)).await, words);
@@ -112,6 +113,7 @@ async fn files_that_need_an_operator_are_named_until_they_are_right() {
     tokio::join!(
         case("record", "log/member", "member is damaged"),
         case("boot", "boot", "squallctl wal repair"),
+        case("peers", "peers", "peers:1: found `something else`"),
         case("stray", "log/notes-1.txt", "an unknown file"),
     );
 }
