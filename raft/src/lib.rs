@@ -42,6 +42,8 @@ pub mod config;
 
 pub mod limit;
 
+mod scale;
+
 pub mod message;
 
 #[doc(hidden)]

@@ -8,13 +8,11 @@ use std::collections::BTreeMap;
 
 use super::{Node, NodePhase, Running};
 use crate::applier::StateMachine;
+use crate::scale::Scale;
 use crate::types::{LocalTime, LogId};
 
 /// A backup that reads nothing for so long is taken for dead. It is several times the default time limit of a client.
 const IDLE_NS: u64 = 60_000_000_000;
-
-/// The same in election timeouts, for a cluster with slow links or disks.
-const IDLE_TIMEOUTS: u64 = 30;
 
 /// A snapshot stays for this fraction of the idle time after its last backup, because the last reply may be lost.
 const DONE_DIVISOR: u64 = 20;
@@ -68,7 +66,7 @@ impl<S: StateMachine> Node<S> {
         let newer = || whole().filter(|(last, _)| may_switch && *last > asked && last.index <= seat.applied()).max();
         let Some((last, bytes)) = whole().find(|(last, _)| *last == asked).or_else(newer) else { return asked };
 
-        let idle_ns = IDLE_NS.max(self.config.raft.timing.election_timeout_max_ns.saturating_mul(IDLE_TIMEOUTS));
+        let idle_ns = Scale::of(&self.config.raft.timing).ns(IDLE_NS);
         snapshots.backups.note_read(last, offset == 0, offset.saturating_add(len) >= bytes, now, idle_ns);
         last
     }

@@ -19,6 +19,7 @@ use crate::core::role::Role;
 use crate::core::{self, Core, SnapshotInput};
 use crate::observation::Observation;
 use crate::process::Effects;
+use crate::scale::Scale;
 use crate::store::snapshot::SnapshotHeader;
 use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 
@@ -79,7 +80,8 @@ impl<S: StateMachine> Node<S> {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
         snapshots.help_log(now, &mut self.store);
-        snapshots.streams.remove_idle(now, |last| core.is_sending(last), |last| snapshots.backups.holds(last));
+        let scale = Scale::of(&self.config.raft.timing);
+        snapshots.streams.remove_idle(now, scale, |last| core.is_sending(last), |last| snapshots.backups.holds(last));
         // A follower without room ignores the first part. The log must not grow for it, and a later state may be smaller.
         for (to, sent) in Vec::from_iter(core.ignored_shipments()) {
             if sent.index < snapshots.schedule.latest() && snapshots.streams.withdraw(sent, now) {

@@ -15,6 +15,7 @@ use bytes::Bytes;
 use crate::applier::StateMachine;
 use crate::applier::snapshot::{Next, Saving};
 use crate::process::DiskOp;
+use crate::scale::Scale;
 use crate::store::snapshot::{SnapshotHeader, put_record, put_record_of};
 use crate::types::{LocalTime, LogId};
 
@@ -200,10 +201,16 @@ impl<S: StateMachine> Streams<S> {
     }
 
     /// A follower may lose even the last part, and get it again only after a minute.
-    pub fn remove_idle(&mut self, now: LocalTime, is_sent: impl Fn(LogId) -> bool, is_held: impl Fn(LogId) -> bool) {
+    pub fn remove_idle(
+        &mut self,
+        now: LocalTime,
+        scale: Scale,
+        is_sent: impl Fn(LogId) -> bool,
+        is_held: impl Fn(LogId) -> bool,
+    ) {
         self.ready.retain_mut(|it| {
             let stays_ns = if is_sent(it.last) { 4 * IDLE_NS } else { it.stays_ns };
-            it.used_at.get_or_insert(now).is_within_ns(stays_ns, now) || is_held(it.last)
+            it.used_at.get_or_insert(now).is_within_ns(scale.ns(stays_ns), now) || is_held(it.last)
         });
     }
 

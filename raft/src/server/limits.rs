@@ -9,9 +9,9 @@ use tokio::sync::Semaphore;
 
 use super::connecting::places;
 use super::files::OPEN_FILES_MAX;
-use super::pace::Scale;
 use super::wire::codec;
 use crate::config::Config;
+use crate::scale::Scale;
 #[doc(inline)]
 pub use crate::server::codec::Limits as CodecLimits;
 

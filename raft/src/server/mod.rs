@@ -222,7 +222,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         let timing = node.raft.timing;
         let diagnosis = Diagnosis { cluster, timing };
         let boot = Boot { now: env.now(), entropy: env.entropy(), number };
-        let profile = Profile { scale: pace::Scale::of(&timing), ..profile };
+        let profile = Profile { scale: crate::scale::Scale::of(&timing), ..profile };
         let parts = Parts { env, limits, peers, profile, config: node, boot, tap };
         let (shared, queues) = SharedNode::boot(parts);
 

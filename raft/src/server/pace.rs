@@ -1,19 +1,9 @@
-//! Fits the driver's default times to a slow cluster.
-//!
-//! The constants of the driver suit a longest election timeout of up to one second. Above it, they all grow in proportion
-//! (`Scale`). A client learns that timeout from handshakes, and also measures how long responses take ([`Pace`]).
-//!
-//! Leases and the limits that a user has set never pass through here.
+//! Fits a client's times to a slow cluster. It learns the election timeout from handshakes, and measures how long responses take.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-use crate::config::Timing;
-
-const MS: u64 = 1_000_000;
-
-/// The longest election timeout that the constants suit.
-const BASE_NS: u64 = 1_000 * MS;
+use crate::scale::{BASE_NS, MS, Scale};
 
 /// A longest election timeout that suits a latency is so many times as long.
 const LATENCIES_PER_TIMEOUT: u64 = 4;
@@ -23,29 +13,6 @@ const LATENCY_MAX_NS: u64 = 4_000 * MS;
 
 /// The scale for a cluster that has never responded. A dial with TLS then has time for three round trips of 2 s.
 const UNKNOWN: Scale = Scale(8 * BASE_NS);
-
-/// A longest election timeout in nanoseconds, as a factor for default times.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Scale(pub u64);
-
-impl Scale {
-    pub const fn of(timing: &Timing) -> Self {
-        Self(timing.election_timeout_max_ns)
-    }
-
-    /// The value for a handshake; `None` if no time grows.
-    pub fn to_tell(self) -> Option<u64> {
-        (self.0 > BASE_NS).then_some(self.0)
-    }
-
-    pub fn ns(self, default_ns: u64) -> u64 {
-        self.to_tell().map_or(default_ns, |timeout_ns| (default_ns / MS).saturating_mul(timeout_ns / (BASE_NS / MS)))
-    }
-
-    pub fn time(self, default: Duration) -> Duration {
-        u64::try_from(default.as_nanos()).map_or(default, |default_ns| Duration::from_nanos(self.ns(default_ns)))
-    }
-}
 
 /// A client's knowledge of how slow its cluster is.
 #[derive(Debug, Default)]
@@ -107,12 +74,6 @@ impl Pace {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn times_grow_in_proportion_and_never_shrink() {
-        let grown = [0, 300 * MS, BASE_NS, 2_500 * MS, u64::MAX].map(|timeout_ns| Scale(timeout_ns).ns(2_000 * MS));
-        assert_eq!(grown, [2_000 * MS, 2_000 * MS, 2_000 * MS, 5_000 * MS, u64::MAX]);
-    }
 
     #[test]
     fn latency_stretches_attempts_while_it_lasts_and_limits_never() {

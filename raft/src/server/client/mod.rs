@@ -26,10 +26,10 @@ use super::connecting::dialling::{self, Handshake, Trouble};
 use super::env::tasks::lock;
 use super::env::{Env, Task as _};
 use super::network::Denial;
-use super::pace::Scale;
 use super::wire::Hello;
 use super::wire::codec::{self, Incoming, Receiver};
 use crate::node::request::{Refused, Reply, Request};
+use crate::scale::Scale;
 use crate::types::{BootNumber, ClusterId, NodeId};
 
 /// Additional time for each KiB of a write: a rate of one megabyte per second.

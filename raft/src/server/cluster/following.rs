@@ -8,13 +8,14 @@ use std::sync::{Arc, Weak};
 
 use super::member::{Link, Local, Member};
 use super::{ClientState, ClusterClient, Failure, SESSIONS_MAX};
+use crate::scale::Scale;
 use crate::server::client::Options;
 use crate::server::compiled::Boxed;
 use crate::server::connecting::bond::{self, Bond};
 use crate::server::connecting::probe::{self, Needed, Question, Sighting};
 use crate::server::env::Env;
 use crate::server::env::tasks::lock;
-use crate::server::pace::{Pace, Scale};
+use crate::server::pace::Pace;
 use crate::status::Status;
 use crate::types::NodeId;
 

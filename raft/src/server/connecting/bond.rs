@@ -9,8 +9,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
 
+use crate::scale::Scale;
 use crate::server::env::tasks::lock;
-use crate::server::pace::{Pace, Scale};
+use crate::server::pace::Pace;
 use crate::server::wire::Introduction;
 use crate::status::Status;
 use crate::types::{BootNumber, ClusterId, NodeId};

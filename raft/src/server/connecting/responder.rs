@@ -9,10 +9,10 @@ use tokio::sync::Semaphore;
 
 use super::dialling::Handshake;
 use super::probe::{Card, Invitation, PATIENCE_NS, hear, say};
+use crate::scale::Scale;
 use crate::server::env::tasks::{Tasks, lock};
 use crate::server::env::{Env, Listener as _};
 use crate::server::network::Role;
-use crate::server::pace::Scale;
 use crate::server::wire::{Abilities, Hello, Introduction};
 use crate::types::{BootNumber, ClusterId, NodeId, Peer};
 

@@ -21,6 +21,7 @@ use super::patience::is_at_work;
 use super::record::{self, Record};
 use super::{BuildError, rivals};
 use crate::membership::Configuration;
+use crate::scale::Scale;
 use crate::server::cluster::ClusterClient;
 use crate::server::connecting::backoff::Backoff;
 use crate::server::connecting::bond::{self, Bond, DRAWN_DIGITS};
@@ -28,7 +29,6 @@ use crate::server::connecting::probe::{self, Invitation, Question, SAMPLES, Sigh
 use crate::server::connecting::responder::Responder;
 use crate::server::env::Env;
 use crate::server::env::tasks::lock;
-use crate::server::pace::Scale;
 use crate::server::wire::Introduction;
 use crate::status::{Kind, Status};
 use crate::types::{ClusterId, LocalTime, NodeId, Peer};

@@ -24,6 +24,7 @@ use super::{BuildError, Builder, Consistency, Raft, Replicated, Role, health, na
 use crate::applier::erased::AnyMachine;
 use crate::config::Config;
 use crate::membership::is_address;
+use crate::scale::Scale;
 use crate::server::client::Options;
 use crate::server::cluster::{ClusterClient, Failure};
 use crate::server::compiled::Boxed;
@@ -36,7 +37,6 @@ use crate::server::limits::Limits;
 use crate::server::listen_at;
 use crate::server::native::Native;
 use crate::server::network::{Standard, Tcp};
-use crate::server::pace::Scale;
 use crate::server::requests::status::Profile;
 use crate::server::stores::move_restored;
 use crate::server::tap::Tap;

@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use super::nanos;
-use crate::server::pace::Scale;
+use crate::scale::Scale;
 use crate::status::Kind;
 use crate::types::NodeId;
 

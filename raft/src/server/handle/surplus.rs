@@ -7,10 +7,10 @@
 use super::Inner;
 use super::succession::long_silence;
 use crate::membership::Change;
+use crate::scale::Scale;
 use crate::server::cluster::Failure;
 use crate::server::connecting::probe::member_at;
 use crate::server::env::Env;
-use crate::server::pace::Scale;
 use crate::status::{Kind, Member, Status};
 
 /// Works until the task is aborted.

@@ -8,10 +8,10 @@ use super::waiting::Asked;
 use crate::applier::StateMachine;
 use crate::membership::Change;
 use crate::node::request::{Refused, Reply, Request};
+use crate::scale::Scale;
 use crate::server::connecting::dialling::in_time;
 use crate::server::connecting::probe::member_at;
 use crate::server::env::Env;
-use crate::server::pace::Scale;
 use crate::server::shared_node::SharedNode;
 use crate::types::{ClusterId, LogIndex, NodeId};
 

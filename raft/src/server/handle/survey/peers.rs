@@ -9,11 +9,11 @@ use tokio::sync::oneshot;
 
 use super::levels::{Level, Told};
 use crate::node::request::{Reply, Request};
+use crate::scale::Scale;
 use crate::server::client::{Client, Options};
 use crate::server::connecting::bond::Bond;
 use crate::server::env::Env;
 use crate::server::handle::typed::layout::stamp;
-use crate::server::pace::Scale;
 use crate::status::{Kind, Status};
 use crate::types::NodeId;
 
