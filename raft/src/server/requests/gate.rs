@@ -143,7 +143,9 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if let Some(fits) = self.profile.space.as_deref().and_then(|space| space::fits(space, body)) {
             self.profile.lacks_room.store(!fits, Ordering::Relaxed);
             if !fits {
-                return false;
+                // Nothing is stored of an append after a gap. Only its rejection tells the leader to send a snapshot, which may fit.
+                let last = || self.look(|node| node.core().map(|core| core.log().last().index));
+                return matches!(body, Body::Append { prev, .. } if last().is_some_and(|last| last < prev.index));
             }
         }
         let (Body::Forward { command }, Some(gate)) = (body, &self.profile.gate) else { return true };

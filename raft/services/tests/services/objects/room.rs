@@ -87,3 +87,15 @@ async fn a_full_leader_steps_aside_lags_and_catches_up_on_a_larger_volume() {
     assert_eq!(members[0].read(Objects::usage).await.unwrap(), store.usage().await.unwrap());
     until(async || !is_full(&members[0])).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_follower_gets_a_snapshot_that_fits_although_it_refuses_the_entries_after_it() {
+    let (members, store) = cluster(&[volume(16), volume(64), volume(64)]).await;
+    put_all(&store, 70, 1).await;
+    store.compact(store.usage().await.unwrap().revision).await.unwrap();
+    for member in &members[1..] {
+        member.barrier().await.unwrap();
+        member.snapshot().await.unwrap();
+    }
+    assert_eq!(members[0].read(Objects::usage).await.unwrap(), store.usage().await.unwrap());
+}
