@@ -49,7 +49,7 @@ pub(super) struct Join<'a> {
 enum Wait {
     #[error("nobody has added it")]
     NotAdded,
-    #[error("it does not catch up; the members must be able to reach its address")]
+    #[error("it does not catch up; the members must be able to reach its address, on a link that suits the election timeout")]
     Behind,
     #[error("its disk has no room for the state of the members")]
     NoRoom,
