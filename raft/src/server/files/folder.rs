@@ -21,6 +21,7 @@ use rustix::io::Errno;
 use super::real::list;
 use super::{Failure, Files, failed, leaving, peers, private};
 use crate::checksum::crc32c;
+use crate::process::FileName;
 use crate::store::format::SECTOR_BYTES;
 use crate::store::log_store::MARKER;
 use crate::store::names::{Owner, reserve_name};
@@ -161,17 +162,18 @@ pub(in crate::server) fn obstacle_to_start(log: &Path) -> Option<String> {
         return Some(format!("{}: found an unknown file, expected only those of the log; move it elsewhere", path.display()));
     }
 
-    let in_log = names.iter().filter(|file| matches!(Owner::of(file), Owner::Segment(_) | Owner::Identity));
-    let mut written =
-        [folder.to_owned(), log.to_owned(), folder.join(LOCK)].into_iter().chain(in_log.map(|file| log.join(&*file.0)));
-    written.find_map(|path| missing_right(&path)).or_else(|| peers::mistake_in(folder))
+    let is_written = |file: &&FileName| matches!(Owner::of(file), Owner::Segment(_) | Owner::Identity) || &*file.0 == "member";
+    let in_log = names.iter().filter(is_written).map(|file| log.join(&*file.0));
+    let mut written = [folder.to_owned(), log.to_owned(), folder.join(LOCK)].into_iter().chain(in_log);
+    let missing = written.find_map(|path| missing_right(&path, Access::READ_OK | Access::WRITE_OK));
+    missing.or_else(|| missing_right(&folder.join(BOOT), Access::READ_OK)).or_else(|| peers::mistake_in(folder))
 }
 
 /// An open file stays usable after its owner or its mode has changed, but the next start must open it again.
-fn missing_right(path: &Path) -> Option<String> {
-    let error = rustix::fs::accessat(CWD, path, Access::READ_OK | Access::WRITE_OK, AtFlags::EACCESS).err()?;
+fn missing_right(path: &Path, rights: Access) -> Option<String> {
+    let error = rustix::fs::accessat(CWD, path, rights, AtFlags::EACCESS).err()?;
     let lasts = [Errno::ACCESS, Errno::ROFS].contains(&error);
-    lasts.then(|| format!("{}: cannot be opened for writing: {error}; correct its owner, its mode or its mount", path.display()))
+    lasts.then(|| format!("{}: cannot be opened: {error}; correct its owner, its mode or its mount", path.display()))
 }
 
 /// Removes files that the recovery would remove first: unfinished snapshots, and segments that got space but no header. The

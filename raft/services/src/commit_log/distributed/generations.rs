@@ -19,7 +19,7 @@ use crate::commit_log::{Damage, DamageKind, Log, LogError, LogOptions};
 use crate::lock;
 
 const MAGIC: &[u8; 8] = b"SQUALCUR";
-const CURRENT: &str = "current";
+pub(super) const CURRENT: &str = "current";
 const DRAFT: &str = "current.new";
 
 /// The offsets of a pin that only keeps its generation.

@@ -8,6 +8,7 @@
 //! it has, and skips their pages.
 
 use std::fmt;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use bytes::Bytes;
@@ -61,6 +62,8 @@ pub(super) struct Shared {
     pub generations: Arc<Generations>,
     pub room: Arc<Room>,
     pub needs_upkeep: Arc<Notify>,
+    /// The folder of the records, if it is a real one.
+    pub folder: OnceLock<PathBuf>,
     failure: OnceLock<String>,
     /// The records of the running state machine. Those that a start finds may belong to another cluster, and the node ignores them.
     in_use: Mutex<Weak<Mutex<Records>>>,
@@ -73,6 +76,7 @@ impl Shared {
             generations: generations.into(),
             room,
             needs_upkeep: Arc::default(),
+            folder: OnceLock::new(),
             failure: OnceLock::new(),
             in_use: Mutex::default(),
         })

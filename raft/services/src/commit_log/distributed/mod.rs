@@ -18,6 +18,8 @@ mod machine;
 
 mod opening;
 
+mod restart;
+
 mod upkeep;
 
 mod client;

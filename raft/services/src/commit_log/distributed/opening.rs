@@ -52,6 +52,8 @@ impl CommitLog {
         let segment_bytes = (period_bytes >> 20 << 20).min(SEGMENT_BYTES_MAX);
         let readers = [reader, read_folder(&records).map_err(refused)?];
         let machine = Self::open(writer, readers, options.segment_bytes(segment_bytes)).map_err(refused)?;
+        // The working directory may change later.
+        machine.shared.folder.get_or_init(|| std::path::absolute(&records).unwrap_or_else(|_| records.clone()));
         Ok(Raft::builder_with(folder, Self::NAME, machine).tune(move |config| {
             (config.snapshots.bytes, config.log.segment_bytes) = (period_bytes, segment_bytes / 2);
             config.limits.uncommitted_bytes_max = segment_bytes;
@@ -144,16 +146,16 @@ impl Checkpoint {
         let ((new, ..), generation) = (Generations::read(writer, reader, LogOptions::new())?, self.records.generation);
         let (mut from, mut to) = (Io(self.generations.reader.of(generation)), Io(new.writer.of(generation)));
         for (file, _) in from.list()? {
-            copy(&file, &mut from, &mut to)?;
+            copy((&file, &file), &mut from, &mut to)?;
         }
         new.publish(generation, &stamped(&(&self.head, Bytes::from(note))))
     }
 }
 
-fn copy<D: Disk>(file: &FileName, from: &mut Io<D>, to: &mut Io<D>) -> Result<(), LogError> {
+pub(super) fn copy<D: Disk>((source, file): (&FileName, &FileName), from: &mut Io<D>, to: &mut Io<D>) -> Result<(), LogError> {
     to.create(file)?;
     let mut offset = 0;
-    while let Some(bytes) = from.read(file, offset, COPY_BYTES)?.filter(|bytes| !bytes.is_empty()) {
+    while let Some(bytes) = from.read(source, offset, COPY_BYTES)?.filter(|bytes| !bytes.is_empty()) {
         to.write(file, offset, bytes.clone())?;
         offset += bytes.len() as u64;
     }

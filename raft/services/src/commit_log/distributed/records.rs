@@ -10,6 +10,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use squall_raft::process::FileName;
 
 use super::command::stamped_len;
 use super::generations::{Generations, Prefixed};
@@ -295,6 +296,11 @@ impl Records {
 
 /// Damage.
 impl Records {
+    /// As [`Log::newest_files`]; `None` before the first write.
+    pub fn newest_files(&self, segments: usize) -> Option<Vec<FileName>> {
+        self.log.as_ref().map(|log| log.newest_files(segments))
+    }
+
     /// Checks one page, and returns the offset of the next one.
     pub fn scrub(&mut self, from: u64) -> u64 {
         let (records, result) = self.page(from, PAGE_RECORDS);

@@ -19,6 +19,9 @@ use crate::{lock, mutants};
 /// The time between two rounds.
 const ROUND_NS: u64 = 200_000_000;
 
+/// The time between two checks that the member could restart. A removed file must be noticed within 5 s.
+const PROBE_NS: u64 = 4_000_000_000;
+
 /// A round checks one page of records. Commands wait for that, so the next check waits so many times as long.
 const SCRUB_REST: u64 = 30;
 const SCRUB_REST_NS_MAX: u64 = 30_000_000_000;
@@ -43,6 +46,9 @@ struct Upkeep<E: Env> {
     scrubs_at: LocalTime,
     repairs_at: LocalTime,
     hands_over_at: LocalTime,
+    probes_at: LocalTime,
+    /// The reason why the member could not restart.
+    obstacle: Option<String>,
 }
 
 pub(super) async fn tend<E: Env>(raft: Raft<CommitLog, E>) {
@@ -56,8 +62,16 @@ pub(super) async fn tend<E: Env>(raft: Raft<CommitLog, E>) {
             Err(_) => env.sleep_until(env.now().plus_ns(PATIENCE_NS)).await,
         }
     };
-    let mut upkeep =
-        Upkeep { raft, peers: Peers(BTreeMap::new()), scrubbed: 0, scrubs_at: now, repairs_at: now, hands_over_at: now };
+    let mut upkeep = Upkeep {
+        raft,
+        peers: Peers(BTreeMap::new()),
+        scrubbed: 0,
+        scrubs_at: now,
+        repairs_at: now,
+        hands_over_at: now,
+        probes_at: now,
+        obstacle: None,
+    };
     loop {
         if let Ok(own) = upkeep.raft.client() {
             upkeep.peers.follow(own, &upkeep.raft.status(), &budget);
@@ -80,8 +94,14 @@ impl<E: Env> Upkeep<E> {
         let (id, now, hasty) = (self.raft.id(), self.raft.env().now(), self.raft.within(limit));
         let (scrubbed, repairs, env) =
             ((now >= self.scrubs_at).then_some(self.scrubbed), now >= self.repairs_at, hasty.env().clone());
-        let examine = move |log: &CommitLog| (env.now(), log.examine(scrubbed, repairs), env.now());
-        let (began, found, ended) = self.raft.read_with(Consistency::Local, examine).await?;
+        let probes = now >= self.probes_at;
+        let examine = move |log: &CommitLog| {
+            (probes.then(|| log.obstacle_to_start()), env.now(), log.examine(scrubbed, repairs), env.now())
+        };
+        let (obstacle, began, found, ended) = self.raft.read_with(Consistency::Local, examine).await?;
+        if let Some(obstacle) = obstacle {
+            (self.obstacle, self.probes_at) = (obstacle, now.plus_ns(PROBE_NS));
+        }
         if let Some(scrubbed) = found.scrubbed {
             (self.scrubbed, self.scrubs_at) =
                 (scrubbed, ended.plus_ns(ended.0.saturating_sub(began.0).saturating_mul(SCRUB_REST).min(SCRUB_REST_NS_MAX)));
@@ -125,7 +145,9 @@ impl<E: Env> Upkeep<E> {
             }
         }
         let trouble = trouble.or_else(|| Some(format!("{}; it repairs them", damage.first()?.1)));
-        self.raft.report(ProblemKind::Damage, trouble.map(|trouble| format!("node {id} has damaged records: {trouble}")));
+        let obstacle = self.obstacle.as_ref().map(|why| format!("node {id} may not be able to restart: {why}"));
+        self.raft
+            .report(ProblemKind::Damage, obstacle.or(trouble.map(|trouble| format!("node {id} has damaged records: {trouble}"))));
         if !has_repaired && !damage.is_empty() {
             self.repairs_at = self.raft.env().now().plus_ns(PATIENCE_NS);
         }

@@ -6,6 +6,7 @@ use std::io::ErrorKind;
 use std::path::Path;
 
 use squall_raft::Folder;
+use squall_raft::process::FileName;
 use squall_raft::server::files::{Files, OpenError, Place, ReadOnly};
 
 use super::{Log, LogError, LogOptions};
@@ -44,7 +45,6 @@ pub(crate) fn open_folder(path: &Path, options: &mut LogOptions) -> Result<Files
 /// Like [`open_folder`], for the records of a member, and with a second handle that only reads.
 pub(crate) fn open_twice(path: &Path, options: &mut LogOptions) -> Result<(Files, ReadOnly), LogError> {
     // Nothing here depends on the number of a boot, so a new folder gives one for a damaged one.
-    let is_of_boot = |obstacle: &OpenError| matches!(obstacle, OpenError::BootMissing { .. } | OpenError::BootDamaged { .. });
     if Place::find(path).is_ok_and(|place| place.obstacles().iter().any(is_of_boot)) {
         let new = path.join("new");
         drop(Folder::open(&new).map_err(refused)?);
@@ -52,6 +52,26 @@ pub(crate) fn open_twice(path: &Path, options: &mut LogOptions) -> Result<(Files
         remove(&new)?;
     }
     Ok((open_folder(path, options)?, read_folder(path)?))
+}
+
+const fn is_of_boot(obstacle: &OpenError) -> bool {
+    matches!(obstacle, OpenError::BootMissing { .. } | OpenError::BootDamaged { .. })
+}
+
+/// Checks that [`open_twice`] would find a folder, and would have the rights that it needs.
+pub(crate) fn may_open(path: &Path) -> Result<(), LogError> {
+    let obstacle = Place::find(path).map_err(refused)?.obstacles().into_iter().find(|obstacle| !is_of_boot(obstacle));
+    obstacle.map_or(Ok(()), |obstacle| Err(refused(obstacle)))
+}
+
+/// Returns whether a file of a log has its name. It is an error if a start could not write it.
+pub(crate) fn is_there(folder: &Path, file: &FileName) -> Result<bool, LogError> {
+    let path = folder.join("log").join(&*file.0);
+    match fs::File::options().read(true).write(true).open(&path) {
+        Ok(_) => Ok(true),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
+        Err(error) => Err(failed(&path, "opened for writing", &error)),
+    }
 }
 
 pub(crate) fn read_folder(path: &Path) -> Result<ReadOnly, LogError> {

@@ -40,9 +40,10 @@ pub use format::Record;
 pub use options::LogOptions;
 pub use read::Reader;
 
-pub(super) use folder::{open_folder, open_twice, read_folder};
+pub(super) use folder::{is_there, may_open, open_folder, open_twice, read_folder};
 pub(super) use format::{Tag, check_version, seal, unseal};
 pub(super) use io::Io;
+pub(super) use state::check_state;
 
 use format::{Point, Segment};
 use state::{State, StateFiles};

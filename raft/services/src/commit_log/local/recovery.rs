@@ -49,6 +49,12 @@ impl<D: Disk> Log<D> {
         Ok(log)
     }
 
+    /// The state files, and those of so many segments.
+    pub(crate) fn newest_files(&self, segments: usize) -> Vec<FileName> {
+        let newest = self.state.segments.iter().rev().take(segments).map(|segment| segment.file());
+        super::state::NAMES.map(FileName::from).into_iter().chain(newest).collect()
+    }
+
     /// The files of segments that were removed, or were never finished.
     fn leftovers(&mut self, listing: &Listing) -> Result<Vec<FileName>, LogError> {
         let listed: BTreeSet<_> = self.state.segments.iter().flat_map(Segment::files).collect();

@@ -12,7 +12,7 @@ use super::io::Io;
 use super::{Damage, DamageKind, LogError};
 
 const MAGIC: &[u8; 8] = b"SQUALLOG";
-const NAMES: [&str; 2] = ["state.0", "state.1"];
+pub(super) const NAMES: [&str; 2] = ["state.0", "state.1"];
 const DRAFT: &str = "state.new";
 
 /// The files grow in steps of this length.
@@ -146,4 +146,9 @@ impl StateFiles {
         self.files.iter().try_for_each(|file| io.remove(file))?;
         io.sync_folder()
     }
+}
+
+/// Checks that a start would find the state of a log.
+pub(crate) fn check_state(disk: impl Disk) -> Result<(), LogError> {
+    StateFiles::read(&mut Io(disk))?.map(drop).ok_or_else(|| StateFiles::missing().into())
 }

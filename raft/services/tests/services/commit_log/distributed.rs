@@ -242,3 +242,23 @@ async fn a_truncation_within_a_segment_without_any_file_halts_nobody() {
     ["lengths", "index", "segment"].iter().for_each(|kind| std::fs::remove_file(oldest.with_extension(kind)).unwrap());
     assert_eq!(log.truncate(2).await.unwrap().bytes, 18_000_000);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_running_member_writes_its_removed_files_anew_and_names_a_damaged_list() {
+    let (mut cluster, log) = Cluster::of("removed", 1).await;
+    append(&log, 0..5).await;
+    cluster.members[0].snapshot().await.unwrap();
+    let records = cluster.folder.join("0/records/log");
+    let needed = [".segment", "state.0", "state.1", "current"].map(|end| files(&records, end).remove(0));
+    needed.iter().for_each(|file| std::fs::remove_file(file).unwrap());
+    until(async || needed.iter().all(|file| file.exists())).await;
+
+    append(&log, 5..10).await;
+    cluster.members[0].snapshot().await.unwrap();
+    cluster.members[0].shutdown().await.unwrap();
+    cluster.start(0).await;
+    assert_eq!(log.read_batch(0, 99).await.unwrap().len(), 10);
+
+    needed[1..3].iter().for_each(|file| std::fs::write(file, "rot").unwrap());
+    until(async || has_problem(&cluster.members[0], ProblemKind::Damage)).await;
+}
