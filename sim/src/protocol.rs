@@ -37,7 +37,6 @@
 
 use std::fmt::Debug;
 use std::marker::PhantomData;
-use std::panic::Location;
 use std::process::ExitCode;
 
 use serde::Serialize;
@@ -53,6 +52,7 @@ pub use squall_harness::protocol::{
 use squall_harness::protocol::{Requests, Rules, Workload, guarded};
 
 use crate::Draw;
+use crate::harness::Target;
 
 /// Runs the tests of a protocol, or the command behind the argument `squall`. It must be the `main` of a target with
 /// `harness = false`.
@@ -187,11 +187,24 @@ impl<P: Protocol, Q: Clone + Debug + Serialize + DeserializeOwned + 'static, A: 
     #[must_use]
     #[track_caller]
     pub fn main(self) -> ExitCode {
-        let system = match self.misplaced {
+        self.target().main()
+    }
+
+    /// Runs all scenarios and records as one ordinary `#[test]`, as [`crate::Storm::test`] does.
+    ///
+    /// # Panics
+    /// If a scenario or a record fails.
+    #[track_caller]
+    pub fn test(self) {
+        self.target().test();
+    }
+
+    fn target(self) -> Target {
+        let Self { name, bundled, workload, rules, misplaced, .. } = self;
+        let system = Box::new(move |name: &str| match misplaced {
             Some(call) => Err(format!("found a call of `{call}`, expected it only after `Storm::serving`")),
-            None => guarded(system::<P>(&self.name), self.workload, self.rules),
-        };
-        crate::harness::note_if_unoptimised();
-        crate::harness::main(&self.name, system, Some(self.bundled), None, Location::caller())
+            None => guarded(system::<P>(name), workload, rules),
+        });
+        Target { name, system, bundled: Some(bundled), seeds: None }
     }
 }

@@ -57,7 +57,9 @@ pub fn runs_its_tests(file: &File) -> Vec<Finding> {
             findings.push(Finding::new(&file.path, token.line, format!("`#[{}]`", token.text), expected));
         }
     }
-    for start in find(tokens, "with_ignored_flag") {
+    // The harness shows users which of their own tests it skips.
+    let is_of_users = file.path.starts_with("sim/src/harness/");
+    for start in find(tokens, "with_ignored_flag").into_iter().filter(|_| !is_of_users) {
         findings.push(Finding::new(&file.path, tokens[start].line, "`with_ignored_flag`", expected));
     }
     findings.extend(ignored_examples(file));

@@ -30,6 +30,9 @@ pub mod arena;
 #[cfg_attr(doc, doc(hidden))]
 pub mod run;
 
+#[doc(hidden)]
+pub mod fault_model;
+
 #[cfg_attr(doc, doc(hidden))]
 pub mod system;
 

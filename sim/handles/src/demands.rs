@@ -92,7 +92,7 @@ impl HandleHooks {
 }
 
 /// The time that a snapshot with long values may take, if each of its parts needs a round trip.
-fn transfer_ns(plan: &Plan) -> u64 {
+pub(super) fn transfer_ns(plan: &Plan) -> u64 {
     let parts =
         if Swarm::of(plan.seed).has_long_values { SNAPSHOT_BYTES / plan.engine.limits.append_bytes_max.max(1) } else { 0 };
     parts.saturating_mul(2 * plan.network.latency.high.0 + plan.disk.fsync.high.0)

@@ -15,6 +15,7 @@ use crate::run::clients::Client;
 use crate::run::faults::actions::Action;
 use crate::scenario::Mark;
 use crate::system::{Hooks, Notice, Proposal, Standing};
+use crate::systems::raft::outages::Outages;
 use crate::systems::squall::operator::rot;
 
 #[derive(Clone)]
@@ -23,15 +24,24 @@ pub struct HandleHooks {
     pub(super) directory: Directory,
     pub(super) life: Life,
     pub(super) goal: Goal,
+    pub(super) outages: Outages,
+}
+
+impl HandleHooks {
+    const fn is_outage_due(&self, judge: &Judge, now_ns: u64) -> bool {
+        judge.sight.watch.checks && now_ns >= self.outages.due_ns
+    }
 }
 
 impl Hooks<Handles> for HandleHooks {
-    fn is_due(&self, judge: &Judge, _: u64, _: u64) -> bool {
-        judge.life.is_due()
+    fn is_due(&self, judge: &Judge, now_ns: u64, _: u64) -> bool {
+        judge.life.is_due() || self.is_outage_due(judge, now_ns)
     }
 
     fn notice(&mut self, cx: &mut Cx<'_>, notice: Notice<'_, Handles>) {
         match notice {
+            Notice::Acted if self.is_outage_due(cx.judge, cx.now_ns()) => self.judge_outage(cx),
+            Notice::FaultBegins(what, nodes) => self.outages.fault_began(what, nodes),
             Notice::FaultActs(Action::Order { fault, to, order }) => errands::give(cx, *fault, *to, order),
             Notice::Starts(node) => {
                 let annex = cx.with_disk(node, |disk| disk.annex.mount()).unwrap_or_default();

@@ -10,7 +10,7 @@
 //! | `calls` | the calls of clients, and their checks |
 //! | `life`, `errands` | the operator, and the checks of starts |
 //! | `judge`, `roster`, `consensus` | the observer, the member of each machine, and Raft's checks |
-//! | `hooks`, `demands` | the calls of the run, and the demands for progress |
+//! | `hooks`, `demands`, `outages` | the calls of the run, and the demands for progress |
 //!
 //! This crate is an inner part of `squall-sim`, whose paths are the public ones.
 #![allow(rustdoc::private_intra_doc_links, reason = "no page shows the inner modules, whose readers see private items too")]
@@ -25,6 +25,7 @@ mod hooks;
 pub mod host;
 mod judge;
 pub(crate) mod life;
+mod outages;
 #[doc(hidden)]
 pub mod process;
 #[doc(hidden)]
@@ -52,13 +53,13 @@ use self::report::Report;
 use self::service::Service;
 use crate::disk::annex::Mounted;
 use crate::plan::{Ends, Plan};
+use crate::run::account::Account;
 use crate::run::clients::all::Clients;
 use crate::run::context::Context;
 use crate::run::options::How;
 use crate::run::settings::{self, SettingsError};
 use crate::runner::system::AnySystem;
-use crate::scenario::Mark;
-use crate::system::{Abilities, Setup, Survey, System, WrongAnswer};
+use crate::system::{Abilities, Setup, Survey, System, SystemKind, WrongAnswer};
 use crate::systems::raft::end_partial_faults;
 use crate::systems::squall::survey;
 
@@ -79,25 +80,6 @@ const IGNORED: [&str; 10] = [
     "refused_snapshots_ppm",
     "tight_driver",
     "witnesses",
-];
-
-/// The marks that only a run with bare nodes can show.
-pub const UNSEEN_MARKS: &[Mark] = &[
-    Mark::ClientRetried,
-    Mark::DamagedTailRemoved,
-    Mark::Drilled,
-    Mark::EntriesResent,
-    Mark::FirstMembersEdited,
-    Mark::LateDuplicateRefused,
-    Mark::LogZeroedAhead,
-    Mark::MemberRenewed,
-    Mark::OlderReleaseLeftBehind,
-    Mark::ProposalForwarded,
-    Mark::RotReported,
-    Mark::StartedFromDatabase,
-    Mark::TailLost,
-    Mark::WipedNodeStayedOut,
-    Mark::WitnessLed,
 ];
 
 /// A deployment of one service.
@@ -135,6 +117,10 @@ impl System for Handles {
     const HAS_OUTSIDE: bool = true;
     const CLONES: bool = false;
 
+    fn system_kind(&self) -> SystemKind {
+        SystemKind::Handles
+    }
+
     fn for_run(&self, plan: &Plan) -> Self {
         self.service.for_run(plan).map_or_else(|| self.clone(), |service| Self { service })
     }
@@ -168,12 +154,18 @@ impl System for Handles {
         world.client_links = settings::client_links(&settings::calm(&plan.network));
         Ok(Setup {
             nodes: (1..=outside(&plan).0).map(node).collect(),
-            hooks: HandleHooks { system: self.clone(), directory, life, goal: demands::Goal::default() },
+            hooks: HandleHooks {
+                system: self.clone(),
+                directory,
+                life,
+                goal: demands::Goal::default(),
+                outages: outages::of(&plan),
+            },
             judge: |hooks, plan, watch| Judge::new(&hooks.system, plan, watch),
             settings: world,
             driver: None,
             cluster_clients: Vec::new(),
-            cannot: Vec::new(),
+            cannot: SystemKind::Handles.row().cannot,
             ignored,
             plan,
         })
@@ -193,6 +185,10 @@ impl System for Handles {
 
     fn history_text(&self, judge: &Judge, _: &Clients<Self>) -> Option<String> {
         judge.calls.history_text()
+    }
+
+    fn account(&self, _: &Plan, _: &Judge, account: &mut Account) {
+        self.service.account(account);
     }
 
     fn survey(plan: &Plan) -> Survey<Program> {

@@ -219,11 +219,16 @@ impl Described for Program {
             }
             Report::Node(observation) => Node::<Kv>::gist(observation),
             Report::Call(calls::Report::Effected(effected)) if OWN_WORDS.get().is_some() => Gist::Applied(effected.at.index.0),
-            Report::Is { .. } | Report::Own(..) | Report::Members(..) | Report::Serves | Report::Exits(_) => Gist::Rare,
+            Report::Own(..) => Gist::Printed,
+            Report::Is { .. } | Report::Members(..) | Report::Serves | Report::Exits(_) => Gist::Rare,
             Report::Voted { .. } | Report::Promised { .. } | Report::Part { .. } | Report::Symptom(_) | Report::Call(_) => {
                 Gist::Routine
             }
         }
+    }
+
+    fn member(report: &Report) -> Option<NodeId> {
+        if let Report::Is { id, .. } = report { Some(*id) } else { None }
     }
 
     fn payload_bytes(packet: &Packet) -> u64 {

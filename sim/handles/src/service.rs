@@ -20,6 +20,7 @@ use super::host::Sim;
 use super::process::{Config, Program};
 use crate::disk::Volume;
 use crate::plan;
+use crate::run::account::Account;
 use crate::system::{Turn, WrongAnswer};
 use crate::world::WorldEvent;
 
@@ -85,6 +86,9 @@ pub trait Service: Send + Sync {
     fn unfinished(&self) -> Option<String> {
         None
     }
+
+    /// Adds the premises of own work to the account of a run.
+    fn account(&self, _: &mut Account) {}
 
     /// The memory of a new client.
     fn script(&self) -> Box<dyn Script>;
@@ -182,3 +186,8 @@ pub trait Reference {
 
 /// A rule of the service that a command breaks. The text completes the sentence "this command ...".
 pub type Broken = (Property, String);
+
+/// Returns whether a call has failed for lack of a working leader, and not because of its arguments.
+pub const fn is_of_outage(failure: &Failure) -> bool {
+    matches!(failure, Failure::OutOfTime(_) | Failure::Unknown(_) | Failure::NoMember(_))
+}

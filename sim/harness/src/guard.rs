@@ -9,11 +9,12 @@ use squall_checkers::violation::Property;
 
 use super::application::review::Step;
 use crate::plan::Plan;
+use crate::run::account::Account;
 use crate::run::settings::SettingsError;
 use crate::runner::apart::{self, Ended};
 use crate::runner::cpu::cpu_ns;
 use crate::runner::panics::{self, Panic};
-use crate::runner::single::{How, Ran, judge_telling};
+use crate::runner::single::{Accounted, How, Ran, judge_telling};
 use crate::runner::verdict::Failure;
 use crate::system::{Caught, Cause, System};
 
@@ -106,17 +107,17 @@ impl Guard {
     }
 
     /// Judges a plan [apart](Self::apart). The system must use this guard.
-    pub fn judge<S: System>(&self, plan: Arc<Plan>, system: S, how: How) -> Result<Ran, SettingsError> {
+    pub fn judge<S: System>(&self, plan: Arc<Plan>, system: S, how: How) -> Result<Accounted, SettingsError> {
         let (its_plan, first) = (Arc::clone(&plan), Arc::clone(&self.first_failure));
         let failed = move |ran: &Ran| _ = first.set(ran.judged.failure.clone().zip(ran.cause.clone()));
         let work = move || Ok::<_, SettingsError>((judge_telling(its_plan, &system, how, &failed)?, cpu_ns()));
-        let (mut ran, cpu_ns) = match self.apart(work) {
+        let ((mut ran, account), cpu_ns) = match self.apart(work) {
             Ended::Done(ended) => ended?,
             Ended::Vanished => panics::raise("the thread of the run ended without a result".to_owned()),
             Ended::Left => {
                 let (what, seconds) = (self.calls().1.unwrap_or_default(), CALL_LIMIT.as_secs());
                 let message = format!("{} hangs {what}: a call has not returned after {seconds} s", self.name);
-                return Ok(Ran::left(plan, how, &Caught::new(Property::Stuck, message)));
+                return Ok((Ran::left(plan, how, &Caught::new(Property::Stuck, message)), Account::default()));
             }
         };
         ran.judged.cpu_ns_apart += cpu_ns;
@@ -124,6 +125,6 @@ impl Guard {
         if let Some(failure) = ran.judged.failure.as_mut().filter(|failure| failure.property == Property::Nondeterminism) {
             failure.message = format!("{}; look at {}: {DETERMINISM}", failure.message, self.name);
         }
-        Ok(ran)
+        Ok((ran, account))
     }
 }

@@ -180,7 +180,12 @@ impl Machine {
         let is_named = self.config.leader_text.as_ref().is_some_and(|text| line.contains(text));
         let request = request_in(line).unwrap_or_default();
         let term = request.strip_prefix("leader").or(is_named.then_some(""));
-        match term.map(|term| term.trim().parse()) {
+        // A logger may print `term=7`, or put a quote after the number.
+        let number = |rest: &str| {
+            let rest = rest.trim().trim_start_matches("term").trim_start_matches([' ', '=']);
+            rest.split([' ', '"', ',', '\x1b']).next().unwrap_or_default().parse()
+        };
+        match term.map(number) {
             Some(term) => Some(Report::Role(RoleKind::Leader, term.unwrap_or(0))),
             None => (request == "follower").then_some(Report::Role(RoleKind::Follower, 0)),
         }
@@ -293,8 +298,11 @@ impl Described for Machine {
         match report {
             Report::Role(role, term) => Gist::Role(*role, *term),
             Report::Idle => Gist::Recovered(0, (0, 0)),
-            // A story has the operations in other words.
-            Report::Line(_, line) if line.starts_with('{') && line.contains("\"f\"") => Gist::Routine,
+            // A story has the operations in other words, except that a client gives one up.
+            Report::Line(_, line) if line.contains("\"type\"") && !line.contains("\"info\"") && line.contains("\"f\"") => {
+                Gist::Routine
+            }
+            Report::Line(..) => Gist::Printed,
             _ => Gist::Rare,
         }
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use squall_core::run::record::course::Steering;
 use squall_core::runner::crashpoints::{Part, Walk};
 use squall_core::runner::probes::{Followed, Follower};
-use squall_core::runner::single::{How, Ran};
+use squall_core::runner::single::{Accounted, How, Ran};
 use squall_core::runner::system::AnySystem;
 
 use crate::arena::ArenaKind;
@@ -34,9 +34,9 @@ impl AnySystem for KeyValue {
         true
     }
 
-    fn judge(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Ran, SettingsError> {
+    fn judge_with_account(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Accounted, SettingsError> {
         let (system, how) = chosen(&plan, how);
-        system.judge(plan, how, failed)
+        system.judge_with_account(plan, how, failed)
     }
 
     fn follow(

@@ -15,7 +15,7 @@ use squall_core::runner::single::Answers;
 
 use super::key_value;
 use super::panics;
-use super::single::{How, Judged, Ran};
+use super::single::{Accounted, How, Judged, Ran};
 use super::system::AnySystem;
 #[doc(inline)]
 pub use super::system::Named;
@@ -26,9 +26,11 @@ use super::verdict::{Failure, Verdict};
 use crate::arena::ArenaKind;
 use crate::extras::ScenarioExtras;
 use crate::plan::draw::stems;
+use crate::run::account::Account;
 use crate::run::settings::SettingsError;
 use crate::run::subject::Subject;
 use crate::scenario::Capability;
+use crate::system::SystemKind;
 
 /// One seed of one scenario.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,6 +78,17 @@ impl Report {
     }
 }
 
+/// The results for which the released [`Report`] has no field. The lists have one item for each scenario.
+#[derive(Clone, Debug, Default)]
+#[cfg_attr(not(feature = "cli"), expect(dead_code, reason = "only summaries show them"))]
+pub(crate) struct Details {
+    /// The listed marks of a user's system that enough runs have missed.
+    pub missed_marks: Vec<Vec<String>>,
+    pub accounts: Vec<Account>,
+    /// The kinds of answers that a user's operations have got.
+    pub answers: Answers,
+}
+
 /// Follows the runs of a sweep. Every worker calls it.
 pub trait Listener: Sync {
     /// So many runs follow that the sweep was not asked for.
@@ -98,6 +111,10 @@ pub trait Listener: Sync {
     fn run_failed(&self, job: &Job, ran: &Ran) {
         self.failed(job, &ran.judged);
     }
+
+    /// Gets the account of a run, right before its end.
+    #[doc(hidden)]
+    fn accounted(&self, _job: &Job, _account: &Account) {}
 
     /// As [`Self::ended`], with the cause of a failure.
     #[doc(hidden)]
@@ -298,17 +315,18 @@ impl Sweep<'_> {
         job: &Job,
         arena: ArenaKind,
         listener: &dyn Listener,
-    ) -> Result<(Ran, u64), SettingsError> {
+    ) -> Result<(Accounted, u64), SettingsError> {
         let began = cpu_ns();
         listener.began(job);
         let named = &self.scenarios[job.scenario];
         let plan =
             Arc::new(tested.system.plan(named, tested.extras.get(job.scenario).unwrap_or(&ScenarioExtras::default()), job.seed));
         let how = How { arena, twice: job.twice, ..self.how };
-        let ran = tested.system.judge(plan, how, &|ran| listener.run_failed(job, ran))?;
+        let (ran, account) = tested.system.judge_with_account(plan, how, &|ran| listener.run_failed(job, ran))?;
         let cpu_ns = cpu_ns().saturating_sub(began) + ran.judged.cpu_ns_apart;
+        listener.accounted(job, &account);
         listener.run_ended(job, &ran);
-        Ok((ran, cpu_ns))
+        Ok(((ran, account), cpu_ns))
     }
 }
 
@@ -326,6 +344,8 @@ struct Parts {
     /// The marks of a user's system that were reached, each behind its scenario.
     own_marks: BTreeSet<(usize, String)>,
     answers: Answers,
+    /// By scenario.
+    accounts: Vec<Account>,
     /// The capabilities that the system lacks.
     cannot: Vec<Capability>,
     has_handles: bool,
@@ -347,6 +367,7 @@ impl Sums {
         Self(Mutex::new(Parts {
             stems: scenarios.iter().map(|named| stems(&named.scenario.faults)).collect(),
             tallies: scenarios.iter().map(|named| Tally::of(&named.scenario)).collect(),
+            accounts: vec![Account::default(); scenarios.len()],
             ..Parts::default()
         }))
     }
@@ -365,31 +386,24 @@ impl Sums {
         lock(&self.0).tallies.iter().all(|tally| tally.attempts.iter().all(|attempts| attempts.took_effect > 0))
     }
 
-    /// For each scenario, the listed marks of a user's system that enough runs have missed.
-    #[cfg(feature = "cli")]
-    pub(crate) fn missed_own_marks(&self) -> Vec<Vec<String>> {
-        let parts = lock(&self.0);
-        (0..parts.tallies.len()).map(|at| parts.missed_own_marks(at)).collect()
-    }
-
-    /// The kinds of answers that a user's operations have got.
-    #[cfg(feature = "cli")]
-    pub(crate) fn answers(&self) -> Answers {
-        lock(&self.0).answers.clone()
-    }
-
     /// Takes the sums so far. Runs of this sweep that end later are not counted.
     #[must_use]
     pub fn take(&self, sweep: &Sweep<'_>) -> Report {
+        self.take_with_details(sweep).0
+    }
+
+    pub(crate) fn take_with_details(&self, sweep: &Sweep<'_>) -> (Report, Details) {
         let parts = std::mem::take(&mut *lock(&self.0));
+        let missed_marks = (0..parts.tallies.len()).map(|at| parts.missed_own_marks(at)).collect();
         let tallies = (0..parts.tallies.len()).filter_map(|at| parts.closed(at, sweep)).collect();
-        Report {
+        let report = Report {
             arena: sweep.how.arena,
             tallies,
             failed: parts.failed.into_values().collect(),
             interrupted: parts.ended + parts.panicked.len() < parts.asked.max(sweep.jobs.len()),
             panicked: parts.panicked.into_values().collect(),
-        }
+        };
+        (report, Details { missed_marks, accounts: parts.accounts, answers: parts.answers })
     }
 }
 
@@ -405,12 +419,13 @@ impl Parts {
         let (named, mut tally) = (sweep.scenarios.get(at)?, self.tallies.get(at)?.clone());
         if self.has_handles && named.scenario.has_handles() {
             tally.close(&named.scenario, &[]);
-            tally.excused.extend(named.scenario.sometimes.iter().filter(|mark| squall_handles::UNSEEN_MARKS.contains(mark)));
+            tally.excused.extend(named.scenario.sometimes.iter().filter(|mark| !SystemKind::Handles.sees(**mark)));
         } else {
             tally.close(&named.scenario, &[sweep.how.arena.cannot(), &self.cannot, &[Capability::Deployment]].concat());
         }
         let runs_min = if self.searches { SEARCHED_RUNS_MAX } else { RUNS_FOR_MARKS };
-        if tally.is_rarely_available() || tally.runs >= runs_min && self.misses_mark(at, named, &tally) {
+        let has_judged_nothing = !vacuity::missing_premises(&self.accounts, at, tally.runs).is_empty();
+        if has_judged_nothing || tally.is_rarely_available() || tally.runs >= runs_min && self.misses_mark(at, named, &tally) {
             tally.verdict = tally.verdict.map(|verdict| verdict.min(Verdict::Vacuous));
         }
         Some(tally)
@@ -436,10 +451,11 @@ impl Parts {
         listed.filter(|mark| has_enough_runs && !self.own_marks.contains(&(at, mark.clone()))).collect()
     }
 
-    fn add(&mut self, i: usize, job: &Job, Ran { judged, tried, own_marks, answers, .. }: Ran, cpu_ns: u64) {
+    fn add(&mut self, i: usize, job: &Job, (Ran { judged, tried, own_marks, answers, .. }, account): Accounted, cpu_ns: u64) {
         // The sums were taken already.
         let Some(tally) = self.tallies.get_mut(job.scenario) else { return };
         self.ended += 1;
+        self.accounts[job.scenario].add(&account);
         self.own_marks.extend(own_marks.into_iter().map(|mark| (job.scenario, mark)));
         for (operation, kinds) in answers {
             let sums = self.answers.entry(operation).or_default();

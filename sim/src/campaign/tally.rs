@@ -202,9 +202,14 @@ impl Tally {
     /// marks that never came up for that reason, and kinds of faults of which none took effect for that reason.
     #[must_use]
     pub fn not_judged(&self) -> Vec<&'static str> {
-        let marks = self.excused.iter().filter(|mark| self.never(**mark)).map(|mark| mark.name());
+        let marks = self.unreachable_marks().map(Mark::name);
         let untried = |kind: &&&str| What::KINDS.contains(*kind) && self.faults.get(**kind).copied().unwrap_or(0) == 0;
         marks.chain(self.inexpressible.keys().filter(untried).copied()).collect()
+    }
+
+    /// The marks of `sometimes` that are not demanded, and never came up.
+    pub(crate) fn unreachable_marks(&self) -> impl Iterator<Item = Mark> {
+        self.excused.iter().copied().filter(|mark| self.never(*mark))
     }
 
     fn never(&self, mark: Mark) -> bool {

@@ -2,13 +2,21 @@
 //!
 //! Pure arithmetic. Not here: the further runs that a suspicion causes ([`super::sweep`]).
 
-use super::tally::UNAVAILABLE_ONE_IN;
+use super::tally::{RUNS_FOR_MARKS, UNAVAILABLE_ONE_IN};
+use crate::run::account::Account;
 
 /// A search goes on until a scenario has this many runs. They miss a mark of one run in 50 with a chance of 2 in 10^9.
 pub(crate) const SEARCHED_RUNS_MAX: u64 = 1_000;
 
 /// One judgement is a false alarm with a chance below e^-16. A search makes at most seven, which stays below 1 in 10^6.
 const CONFIDENCE: u128 = 16;
+
+/// The premises of a pass that no run of a scenario had. A few runs may lack one by chance, so they count only if the whole
+/// campaign lacks it.
+pub(crate) fn missing_premises(accounts: &[Account], scenario: usize, runs: u64) -> Vec<&str> {
+    let counts = |premise: &&str| runs >= RUNS_FOR_MARKS || Account::sum(accounts).lacks().any(|other| other == *premise);
+    accounts[scenario].lacks().filter(counts).collect()
+}
 
 /// The size of the next step of a search, which doubles the runs so far.
 pub(super) fn further_runs(runs: u64) -> u64 {
@@ -34,7 +42,6 @@ pub(crate) const fn is_clearly_above_limit(unavailable: u64, runs: u64) -> bool 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::campaign::tally::RUNS_FOR_MARKS;
 
     #[test]
     fn the_evidence_needed_is_that_of_the_guide() {

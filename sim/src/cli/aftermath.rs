@@ -7,8 +7,7 @@ use squall_checkers::violation::Property;
 
 use super::program::program;
 use super::report::{Report, page_name, report};
-use super::run::wall;
-use super::shrink::{Budget, Failing};
+use super::shrink::{Budget, Failing, shrink_command};
 use super::{Refused, shown};
 use crate::campaign::single::Judged;
 use crate::seeds::folder;
@@ -17,12 +16,9 @@ use crate::seeds::record::Record;
 /// The million events for each record, if nobody says otherwise.
 pub(crate) const SHRINK: u32 = 5;
 
-/// The wall time that all records together may take, for each million events of that budget.
-const NS_PER_MILLION: u64 = 6_000_000_000;
-
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Aftermath {
-    /// Shrink each new record for this many million simulated events; 0 leaves its plan as it is.
+    /// Shrink the first record of each cause for this many million simulated events; 0 leaves all plans as they are.
     #[arg(long, value_name = "N", default_value_t = SHRINK)]
     pub shrink: u32,
     /// Write a page for each recorded failure into this folder.
@@ -40,7 +36,9 @@ impl Aftermath {
 
     /// Works on records, and hands the run of each one to `show`. Returns false after Ctrl-C. An error leaves a record as it is.
     pub fn work(&self, records: &[PathBuf], jobs: usize, mut show: impl FnMut(&Path, Judged)) -> bool {
-        let until_ns = wall().saturating_add(NS_PER_MILLION.saturating_mul(self.shrink.into()));
+        // The first record of each cause gets the whole budget, and all others share one more.
+        let whole = u64::from(self.shrink) * 1_000_000;
+        let (mut causes, mut shared) = (Vec::new(), whole);
         for path in records {
             // A run that is stuck would take its whole limit again, and one that is not deterministic would end otherwise.
             let is_elusive =
@@ -50,12 +48,19 @@ impl Aftermath {
             }
             let Ok(mut failing) = Failing::read(path) else { continue };
             if failing.is_fresh() {
-                match failing.shrink(Budget { million_events: self.shrink, until_ns, jobs }, path) {
+                let is_first = !causes.contains(&failing.cause);
+                causes.push(failing.cause.clone());
+                match failing.shrink(Budget { events: if is_first { whole } else { shared }, until_ns: u64::MAX, jobs }, path) {
                     Ok(shrunk) if shrunk.is_interrupted => return false,
-                    Ok(shrunk) if shrunk.after == shrunk.before => {}
                     Ok(shrunk) => {
-                        eprintln!("{}: shrunk from {} to {}", shown::path(path), shrunk.before, shrunk.after);
-                        failing.judged = shrunk.judged;
+                        shared = shared.saturating_sub(if is_first { 0 } else { shrunk.events });
+                        if shrunk.after != shrunk.before {
+                            eprintln!("{}: shrunk from {} to {}", shown::path(path), shrunk.before, shrunk.after);
+                            failing.judged = shrunk.judged;
+                        }
+                        if !shrunk.is_complete && whole > 0 {
+                            eprintln!("the budget for shrinking is spent; to continue: {}", shrink_command(path));
+                        }
                     }
                     Err(Refused(why)) => eprintln!("{why}"),
                 }

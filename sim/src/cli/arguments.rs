@@ -122,9 +122,12 @@ pub(super) struct Run {
     /// Stop after this time, such as 10m, and print the summary.
     #[arg(long, value_name = "T", value_parser = time)]
     pub time_limit: Option<u64>,
-    /// Fail with exit code 15 if a fault took effect in no run.
+    /// Fail with exit code 15 if a fault took effect in no run, or if a demand was not judged.
     #[arg(long)]
     pub strict: bool,
+    /// Write the result of each scenario into this file, as JUnit XML.
+    #[arg(long, value_name = "FILE")]
+    pub junit: Option<PathBuf>,
     /// The folder for records of failures [default: seeds].
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,

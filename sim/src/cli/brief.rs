@@ -7,7 +7,7 @@ const UNITS: [(&str, u128); 5] = [(" ns", 1), ("ns", 1), ("us", 1_000), ("ms", 1
 const BEFORE: &str = "just before ";
 
 /// Rounds each time in a text: seconds to three decimals, and shorter spans to three digits. Quoted texts lose only their padding.
-pub(super) fn times(text: &str) -> String {
+pub(crate) fn times(text: &str) -> String {
     let text = crate::run::text::without_padding(text);
     let (mut out, mut rest) = (String::new(), text.as_str());
     while let Some(first) = rest.chars().next() {

@@ -16,11 +16,13 @@ use super::loaded::Scenarios;
 use super::output::{self, PanicJson, RunJson, Stopped};
 use super::program::program;
 use super::progress::Progress;
+use super::results::Results;
 use super::run::wall;
+use super::shrink::write;
 use super::witness::Witness;
-use super::{INTERRUPTED, PANIC, Refused, USAGE, shown, summary};
+use super::{INTERRUPTED, PANIC, Refused, USAGE, junit, shown, summary};
 use crate::campaign::single::{How, Ran};
-use crate::campaign::sweep::{Job, Listener, Report, Sums, Sweep, Tally};
+use crate::campaign::sweep::{Job, Listener, Report, Sums, Sweep};
 use crate::campaign::verdict::Verdict;
 use crate::run::Options;
 
@@ -85,35 +87,34 @@ impl Campaign {
             Ended::Enough => Some(Stopped::TimeLimit),
             Ended::Done(_) => None,
         };
-        let (missed, answers) = (self.sums.missed_own_marks(), self.sums.answers());
-        let mut report = self.sums.take(&self.sweep());
+        let (report, details) = self.sums.take_with_details(&self.sweep());
+        let mut results = Results { scenarios: &self.scenarios.named, report, details };
         if arguments.strict {
-            report.tallies.iter_mut().for_each(Tally::be_strict);
+            results.be_strict();
         }
         // Closed after the sums were taken. Otherwise a failure in between would be counted but not named.
         let failures = self.failures.close();
         self.witness.dismiss();
-        let mut json = RunJson::new(&self.scenarios.named, &report, failures, arguments.seed.is_some());
-        // Failed runs that the sums do not contain, because their evidence was not complete at that moment.
-        let late = (json.failures.len() as u64).saturating_sub(json.failed);
-        (json.runs, json.failed) = (json.runs + late, json.failed + late);
+        self.failures.count_late_ones(&mut results.report.tallies);
+
+        let (mut json, report) = (RunJson::new(&results, failures, arguments.seed.is_some()), &results.report);
         (json.wall_ns, json.base_seed, json.stopped) = (wall() - began_ns, base_seed, stopped);
         json.panics = report.panicked.iter().map(|(job, said)| self.panic(job, said)).collect();
-        eprint!("{}", summary::whole(&self.scenarios.named, &report, arguments.verbose));
-        eprint!("{}", summary::answers(&answers));
-        json.answers = answers;
-        eprint!("{}", summary::vacuous(&self.scenarios.named, &report, &missed));
+        eprint!("{}{}", summary::whole(&results, arguments.verbose), summary::answers(&json.answers));
+        results.each().flat_map(|(at, ..)| results.vacuity(at)).for_each(|sentence| eprintln!("\n{sentence}"));
         eprintln!("{}", summary::speed(json.virtual_ns, json.cpu_ns, json.wall_ns));
         if arguments.json {
             // Serialization fails only for maps with keys that JSON does not allow, and there are none.
             let _ = output::json(&json);
         }
+
+        let unwritten = arguments.junit.as_ref().and_then(|file| write(file, &junit::xml(&junit::cases(&results, &json))).err());
         let refused = if let Ended::Done(Err((name, error))) = ended { Some(format!("{name}: {error}")) } else { None };
         self.stop.store(true, Ordering::Relaxed);
         if !self.failures.finish(Some(&arguments.aftermath).filter(|_| stopped != Some(Stopped::Interrupted)), self.workers) {
             json.stopped = Some(Stopped::Interrupted);
         }
-        self.end(&json, &report, refused)
+        self.end(&json, report, refused.or(unwritten.map(|Refused(why)| why)))
     }
 
     /// Prints panics, and the reason for missing runs. They come last, because people look for them first.
@@ -127,7 +128,7 @@ impl Campaign {
         }
         let lost = refused.into_iter().chain(self.histories.as_ref().and_then(Histories::lost));
         let is_incomplete = lost.inspect(|why| eprintln!("{why}")).count() > 0;
-        match self.failures.worst().map_or(report.verdict(), |worst| worst.min(report.verdict())) {
+        match report.verdict() {
             _ if json.stopped == Some(Stopped::Interrupted) => INTERRUPTED,
             _ if !report.panicked.is_empty() => PANIC,
             Verdict::Pass | Verdict::Unavailable if is_incomplete => USAGE,

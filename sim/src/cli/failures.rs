@@ -17,7 +17,7 @@ use super::program::program;
 use super::shell::{command, quoted};
 use super::{Refused, brief};
 use crate::campaign::single::{How, Judged, Ran};
-use crate::campaign::sweep::Job;
+use crate::campaign::sweep::{Job, Tally};
 use crate::campaign::verdict::Verdict;
 use crate::seeds::folder;
 use crate::seeds::record::Record;
@@ -39,6 +39,9 @@ pub(super) struct FailureJson {
     pub name: String,
     pub seed: u64,
     pub property: &'static str,
+    pub verdict: Verdict,
+    #[serde(skip)]
+    pub message: String,
     /// The check that has found it. A panic, for example, needs none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub check: Option<String>,
@@ -156,6 +159,16 @@ impl Failures {
         parts.told.values().cloned().collect()
     }
 
+    /// Adds the failed runs that the sums lack, because their evidence was not complete when those were taken.
+    pub fn count_late_ones(&self, tallies: &mut [Tally]) {
+        let parts = self.lock();
+        for (at, tally) in tallies.iter_mut().enumerate() {
+            let verdicts = parts.told.iter().filter(|((_, scenario), _)| *scenario == at).map(|(_, told)| told.verdict);
+            tally.runs = tally.runs.max(tally.passed + tally.unavailable + verdicts.clone().count() as u64);
+            tally.verdict = verdicts.chain(tally.verdict).min();
+        }
+    }
+
     /// The worst verdict. It includes failures that ended too late to be counted among the runs.
     pub fn worst(&self) -> Option<Verdict> {
         self.lock().worst
@@ -230,7 +243,20 @@ impl Failures {
         let seed_file = file.map(|file| file.display().to_string());
         parts.keep_first(cause.to_string(), place, seed_file.as_ref(), judged);
         let check = cause.check.clone();
-        parts.told.insert(place, FailureJson { name, seed, property, check, seed_file, replay, record_error: error });
+        parts.told.insert(
+            place,
+            FailureJson {
+                name,
+                seed,
+                property,
+                verdict: failure.verdict,
+                message: brief::times(&failure.message),
+                check,
+                seed_file,
+                replay,
+                record_error: error,
+            },
+        );
         Some(line)
     }
 }

@@ -10,7 +10,7 @@ mod printing;
 
 pub(crate) mod aftermath;
 pub(crate) mod arguments;
-mod brief;
+pub(crate) mod brief;
 #[cfg(feature = "mutants")]
 mod bugs;
 mod campaign;
@@ -21,6 +21,7 @@ pub(crate) mod failures;
 mod histories;
 mod hunt;
 mod interrupt;
+mod junit;
 pub(crate) mod loaded;
 pub(crate) mod logging;
 mod output;
@@ -28,9 +29,11 @@ pub(crate) mod program;
 mod progress;
 mod replay;
 mod report;
+pub(crate) mod results;
 pub(crate) mod run;
 mod scenario;
 mod shrink;
+pub(crate) mod smoke;
 pub(crate) mod summary;
 mod witness;
 
@@ -57,14 +60,15 @@ const INTERRUPTED: u8 = 130;
 #[must_use]
 pub fn main() -> ExitCode {
     let mut words = std::env::args_os().collect();
-    match program::choose_programs(&mut words) {
+    let code = match program::choose_programs(&mut words) {
         Ok(None) => main_with(own_command(), words),
         Ok(Some(options)) => main_with(format!("{} {options}", own_command()).leak(), words),
         Err(why) => {
             eprintln!("{}", why.trim_end());
-            ExitCode::from(USAGE)
+            USAGE
         }
-    }
+    };
+    code.into()
 }
 
 /// Ends the process in the middle of a command, for a reason that standard error has already.
@@ -78,7 +82,7 @@ pub(crate) fn leave(code: u8, why: &str) -> ! {
 }
 
 /// Runs a command line, whose first word is the program. `command` starts this program again.
-pub(crate) fn main_with(command: &'static str, words: Vec<OsString>) -> ExitCode {
+pub(crate) fn main_with(command: &'static str, words: Vec<OsString>) -> u8 {
     crate::campaign::panics::keep_quiet();
     shell::set_command(command);
     logging::install_subscriber(words.get(1).is_some_and(|command| command == "replay"));
@@ -92,7 +96,7 @@ pub(crate) fn main_with(command: &'static str, words: Vec<OsString>) -> ExitCode
             // Help and version arrive here, too. They are no errors, and neither is a broken pipe while they are printed.
             let error = terminal::escaped_error::<Cli>(error, words);
             let _ = error.print();
-            return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(USAGE));
+            return u8::try_from(error.exit_code()).unwrap_or(USAGE);
         }
     };
     // If this fails, Ctrl-C still ends the process, but without a summary.
@@ -108,7 +112,7 @@ pub(crate) fn main_with(command: &'static str, words: Vec<OsString>) -> ExitCode
             PANIC
         }
     };
-    ExitCode::from(terminal::exit_code(code))
+    terminal::exit_code(code)
 }
 
 /// The command that starts this program: `cargo run` if cargo has started it.

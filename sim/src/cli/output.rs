@@ -10,9 +10,11 @@ use squall_checkers::violation::Property;
 use squall_core::runner::single::Answers;
 
 use super::failures::FailureJson;
+use super::results::Results;
 use crate::arena::{ArenaKind, Traffic};
 use crate::campaign::sweep::{Named, Report, Tally, Untried};
 use crate::campaign::verdict::Verdict;
+use crate::run::account::{Account, Counts};
 use crate::seeds::record::hex;
 
 /// The one JSON line of `run`.
@@ -38,6 +40,9 @@ pub(super) struct RunJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stopped: Option<Stopped>,
     pub checkers: CheckersJson,
+    pub judged: Counts,
+    /// For each excuse, the runs that had it.
+    pub excused: Counts,
     pub results: Vec<ResultJson>,
     pub failures: Vec<FailureJson>,
     #[serde(skip_serializing_if = "Answers::is_empty")]
@@ -102,7 +107,10 @@ pub(super) struct ResultJson {
     pub suppressed: BTreeMap<&'static str, u64>,
     pub inexpressible: BTreeMap<&'static str, u64>,
     pub marks: BTreeMap<&'static str, u64>,
-    pub not_judged: Vec<&'static str>,
+    pub not_judged: Vec<String>,
+    /// The reasons why the scenario proves too little.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub vacuous: Vec<String>,
     /// Faults that took effect in no run.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub untried: Vec<UntriedJson>,
@@ -151,9 +159,9 @@ pub(super) struct UntriedJson {
 }
 
 impl RunJson {
-    pub fn new(scenarios: &[Named], report: &Report, failures: Vec<FailureJson>, one_seed: bool) -> Self {
+    pub fn new(results: &Results<'_>, failures: Vec<FailureJson>, one_seed: bool) -> Self {
+        let (report, Account { judged, excused, .. }) = (&results.report, results.account());
         let sum = |pick: fn(&Tally) -> u64| report.tallies.iter().map(pick).sum();
-        let results = scenarios.iter().zip(&report.tallies).filter(|(_, tally)| tally.runs > 0);
         Self {
             runs: sum(|tally| tally.runs),
             passed: sum(|tally| tally.passed),
@@ -171,16 +179,19 @@ impl RunJson {
             base_seed: None,
             stopped: None,
             checkers: report.arena.into(),
-            results: results.map(|(named, tally)| ResultJson::new(named, tally, report.arena, one_seed)).collect(),
+            judged,
+            excused,
+            results: results.each().map(|(at, ..)| ResultJson::new(results, at, one_seed)).collect(),
             failures,
-            answers: Answers::new(),
+            answers: results.details.answers.clone(),
             panics: Vec::new(),
         }
     }
 }
 
 impl ResultJson {
-    fn new(named: &Named, tally: &Tally, arena: ArenaKind, one_seed: bool) -> Self {
+    fn new(results: &Results<'_>, at: usize, one_seed: bool) -> Self {
+        let (named, tally, arena) = (&results.scenarios[at], &results.report.tallies[at], results.report.arena);
         Self {
             name: named.name.clone(),
             arena: arena.name(),
@@ -194,7 +205,8 @@ impl ResultJson {
             suppressed: tally.suppressed.clone(),
             inexpressible: tally.inexpressible.clone(),
             marks: tally.marks.iter().map(|(mark, count)| (mark.name(), *count)).collect(),
-            not_judged: tally.not_judged(),
+            not_judged: results.not_judged(at).into_iter().map(str::to_owned).collect(),
+            vacuous: results.vacuity(at),
             untried: untried(named, tally),
             trace_hash: tally.trace_hash.filter(|_| one_seed).map(hex),
         }

@@ -7,9 +7,14 @@ use squall_checkers::printable::counted;
 use super::arguments::Run;
 use super::campaign::Campaign;
 use super::loaded::Scenarios;
+use super::output::{self, RunJson};
 use super::program::program;
-use super::{Refused, shell};
+use super::results::Results;
+use super::shrink::write;
+use super::smoke::{SmokeFailure, smoke_run};
+use super::{Refused, junit, shell};
 use crate::campaign::sweep::Job;
+use crate::campaign::verdict::Verdict;
 use crate::programs;
 use crate::scenario::load::BUNDLED;
 use crate::scenario::{self, ScenarioError, Source};
@@ -19,17 +24,49 @@ const RUNS_MAX: u64 = 100_000_000;
 
 pub(super) fn run(arguments: &Run) -> Result<u8, Refused> {
     arguments.arena.built()?;
-    let scenarios = load(&arguments.scenarios)?;
+    let mut scenarios = load(&arguments.scenarios)?;
     let runs = arguments.seeds.saturating_mul(scenarios.named.len() as u64);
     if runs > RUNS_MAX {
         return Err(Refused(format!("found {runs} runs, expected at most {RUNS_MAX}: `squall hunt` has no such limit")));
     }
     let seeds = Seeds::new(arguments)?;
-    let jobs = seeds.jobs(scenarios.named.len(), arguments.once);
+    // No result of an earlier command may stay there, whatever ends this one.
+    write_junit(arguments, "squall run", Verdict::Vacuous, "the command has ended before its summary")?;
+
+    let mut jobs = seeds.jobs(scenarios.named.len(), arguments.once);
+    match smoke_run(&scenarios, seeds.list[0])? {
+        Some(failure) if failure.is_of_set_up => return end_at_set_up(&failure, seeds.base, arguments),
+        Some(SmokeFailure { json, .. }) => {
+            // The other runs may miss this bug.
+            jobs.push(Job { scenario: scenarios.named.len(), seed: json.seed, twice: false });
+            scenarios.add(sources(&json.name)?.remove(0))?;
+        }
+        None => {}
+    }
+
     let campaign = Campaign::new(scenarios, jobs, arguments)?;
     let (scenarios, each) = (counted(campaign.scenarios.named.len(), "scenario"), counted(seeds.list.len(), "seed"));
     let greeting = seeds.base.map(|base| format!("base seed {base}: {scenarios}, {each} each\n"));
     Ok(campaign.run(seeds.base, greeting.unwrap_or_default(), arguments))
+}
+
+fn end_at_set_up(failure: &SmokeFailure, base_seed: Option<u64>, arguments: &Run) -> Result<u8, Refused> {
+    let code = failure.tell();
+    if arguments.json {
+        output::json(&RunJson {
+            runs: 1,
+            failed: 1,
+            base_seed,
+            ..RunJson::new(&Results::default(), vec![failure.json.clone()], false)
+        })?;
+    }
+    write_junit(arguments, &failure.json.name, failure.json.verdict, &failure.text).map(|()| code)
+}
+
+/// Writes a single result, if the command has `--junit`.
+fn write_junit(arguments: &Run, name: &str, verdict: Verdict, text: &str) -> Result<(), Refused> {
+    let case = junit::Case { name: name.to_owned(), cpu_ns: 0, verdict: Some(verdict), lines: vec![text.to_owned()] };
+    arguments.junit.as_ref().map_or(Ok(()), |file| write(file, &junit::xml(&[case])))
 }
 
 /// Loads the scenarios that the arguments name. The errors of all files are reported together, before anything runs.
@@ -59,6 +96,7 @@ fn of_program(name: &str) -> Option<Vec<Source>> {
 pub(crate) fn sources(argument: &str) -> Result<Vec<Source>, ScenarioError> {
     let mut of_programs = programs::scenarios();
     of_programs.retain(|source| [&source.name, programs::FOLDER].contains(&argument));
+    of_programs.extend(programs::smoke_named(argument));
     match scenario::load(argument) {
         _ if !of_programs.is_empty() && program().system.has_programs() => Ok(of_programs),
         Err(_) if !of_programs.is_empty() => Err(ScenarioError::of_file(argument, "a scenario for programs", "also --node")),

@@ -14,7 +14,7 @@ use super::interrupt::{self, Ended};
 use super::program::program;
 use super::progress::Progress;
 use super::run::wall;
-use super::{INTERRUPTED, Refused, failures, output, shown};
+use super::{INTERRUPTED, Refused, failures, output, shell, shown};
 use crate::campaign::single::{How, Judged, Ran};
 use crate::campaign::sweep::process_cpu_ns;
 use crate::run::record::course::Steering;
@@ -24,6 +24,7 @@ use crate::seeds::folder::write_whole;
 use crate::seeds::record::Record;
 use crate::seeds::replay::how_of;
 use crate::shrink::{Found, Search, Size, obstacle};
+use crate::system::Cause;
 
 /// The beginning of the comment that says where a shrunk record comes from.
 const ORIGIN: &str = "Shrunk from ";
@@ -51,7 +52,7 @@ pub(super) struct Shrink {
 
 #[derive(Clone, Copy)]
 pub(crate) struct Budget {
-    pub million_events: u32,
+    pub events: u64,
     /// A time of [`wall`].
     pub until_ns: u64,
     pub jobs: usize,
@@ -62,6 +63,7 @@ pub(super) struct Failing {
     pub record: Record,
     pub how: How,
     pub judged: Judged,
+    pub cause: Option<Cause>,
     /// The reason why it cannot be shrunk.
     obstacle: Option<&'static str>,
     text: String,
@@ -72,7 +74,9 @@ pub(super) struct Shrunk {
     pub before: Size,
     pub after: Size,
     pub is_interrupted: bool,
-    is_complete: bool,
+    pub is_complete: bool,
+    /// The part of the budget that it has used.
+    pub events: u64,
 }
 
 pub(super) fn shrink(arguments: &Shrink) -> Result<u8, Refused> {
@@ -87,13 +91,17 @@ pub(super) fn shrink(arguments: &Shrink) -> Result<u8, Refused> {
         write(&copy, &std::fs::read_to_string(path).unwrap_or_else(|_| failing.text.clone()))?;
     }
     let until_ns = wall().saturating_add(arguments.time_limit.unwrap_or(u64::MAX));
-    let budget = Budget { million_events: arguments.budget, until_ns, jobs: arguments.jobs.map_or_else(cores, usize::from) };
-    let Shrunk { judged, before, after, is_interrupted, is_complete } = failing.shrink(budget, out)?;
+    let budget = Budget {
+        events: u64::from(arguments.budget) * 1_000_000,
+        until_ns,
+        jobs: arguments.jobs.map_or_else(cores, usize::from),
+    };
+    let Shrunk { judged, before, after, is_interrupted, is_complete, .. } = failing.shrink(budget, out)?;
     let replay = failures::replay_command(out);
     eprint!("{}\nbefore: {before}\nafter:  {after}\n", failures::describe(&judged, None, Some(failing.how), &replay));
     if !is_complete {
         let why = if is_interrupted { "interrupted" } else { "the budget is spent" };
-        eprintln!("{why}: {} has the best so far, and can be shrunk again", shown::path(out));
+        eprintln!("{why}: {} has the best so far, and can be shrunk again: {}", shown::path(out), shrink_command(out));
     }
     if arguments.json {
         let (file, cpu_ns) = (out.display().to_string(), process_cpu_ns());
@@ -102,6 +110,10 @@ pub(super) fn shrink(arguments: &Shrink) -> Result<u8, Refused> {
         }))?;
     }
     Ok(if is_interrupted { INTERRUPTED } else { 0 })
+}
+
+pub(super) fn shrink_command(record: &Path) -> String {
+    format!("{} shrink {}", shell::command(), shell::quoted(record))
 }
 
 impl Failing {
@@ -114,7 +126,7 @@ impl Failing {
         let obstacle = cause.as_ref().and_then(obstacle);
         let found = match &record.bug {
             _ if failures::hangs(&judged) => "a run that hangs",
-            _ if judged.failure.is_some() => return Ok(Self { record, how, judged, obstacle, text }),
+            _ if judged.failure.is_some() => return Ok(Self { record, how, judged, cause, obstacle, text }),
             Some(_) if !cfg!(feature = "mutants") => "the record of a mutant, which passes without the feature `mutants`",
             _ if record.is_edited() => "an edited plan that passes",
             _ => "a run that passes in this build",
@@ -129,7 +141,7 @@ impl Failing {
             || Refused(format!("{}: found a failure that does not come again, expected a deterministic run", shown::path(out)));
         let probe = system.probe(&plan, how, Steering::default()).filter(|probe| probe.failure.is_some()).ok_or_else(elusive)?;
         let can_shrink = self.obstacle.is_none();
-        let (first, events) = (Found { plan, probe }, u64::from(budget.million_events) * 1_000_000 * u64::from(can_shrink));
+        let (first, events) = (Found { plan, probe }, budget.events * u64::from(can_shrink));
         let control = self.record.bug.as_ref().map(|_| How { arena: how.arena, ..How::default() });
         let (before, progress) = (first.size(), Progress::new(events, "{bar:30} {msg}"));
         let shared = Arc::new((Mutex::new(first.clone()), AtomicBool::new(false)));
@@ -151,6 +163,7 @@ impl Failing {
         };
         let ended = interrupt::until(is_over, work);
         shared.1.store(true, Ordering::Relaxed);
+        let spent = progress.bar.position();
         progress.bar.finish_and_clear();
         let best = best();
         let judged = program().system.judge(Arc::clone(&best.plan), how, &|_| ())?.judged;
@@ -162,8 +175,8 @@ impl Failing {
         }
         comments.extend(failures::story(&judged, how).iter().map(|line| format!("  {line}")));
         write(out, &record.to_ron_of(program().name.as_deref(), &comments))?;
-        let (is_interrupted, is_complete) = (ended == Ended::Interrupted, ended == Ended::Done(true));
-        Ok(Shrunk { judged, before, after: best.size(), is_interrupted, is_complete })
+        let (is_interrupted, is_complete) = (ended == Ended::Interrupted, ended == Ended::Done(true) || !can_shrink);
+        Ok(Shrunk { judged, before, after: best.size(), is_interrupted, is_complete, events: spent })
     }
 
     /// Returns whether no person and no command has touched the record since a run wrote it.

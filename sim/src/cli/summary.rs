@@ -2,7 +2,7 @@
 //!
 //! Not here: failures, which are printed after it ([`super::failures`]).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use squall_checkers::printable::counted;
@@ -10,10 +10,10 @@ use squall_core::runner::single::Answers;
 
 use super::output::{CheckersJson, traffic};
 use super::program::program;
+use super::results::{Results, describe_account};
 use super::shown;
 use crate::arena::{ArenaKind, Traffic};
-use crate::campaign::sweep::{Named, RUNS_FOR_MARKS, Report, Tally, Untried};
-use crate::campaign::vacuity::SEARCHED_RUNS_MAX;
+use crate::campaign::sweep::{Named, Report, Tally, Untried};
 use crate::campaign::verdict::Verdict;
 use crate::plan::text::line;
 use crate::run::finish::HANDLES;
@@ -28,18 +28,44 @@ const FAULTS_MAX: usize = 5;
 pub(super) const ROWS_MAX: usize = 10;
 
 /// The table and its notes.
-pub(super) fn whole(scenarios: &[Named], report: &Report, is_verbose: bool) -> String {
+pub(super) fn whole(results: &Results<'_>, is_verbose: bool) -> String {
+    let Results { scenarios, report, .. } = results;
+    let account = results.account();
+    let judged = arena(report) + &describe_account(&account.judged, &account.excused);
     if is_verbose || scenarios.len() <= ROWS_MAX {
-        let notes = [arena, unavailable, untried].map(|part| part(scenarios, report));
-        return table(by_scenario(scenarios, report), report) + &notes.concat();
+        return table(by_scenario(scenarios, report), report) + &judged + &warnings(results);
     }
+
     let ran = Vec::from_iter(report.tallies.iter().filter(|tally| tally.runs > 0));
     let passed = ran.iter().filter(|tally| tally.verdict.is_none_or(|verdict| verdict.code() == 0)).count();
     let sentence = format!(
         "{passed} of {} passed. --verbose shows each one, with its coverage marks and notes.\n",
         counted(ran.len(), "scenario")
     );
-    table(by_folder(scenarios, report), report) + &arena(&[], report) + &left_out(report) + &sentence
+    table(by_folder(scenarios, report), report)
+        + &judged
+        + &bare_nodes(report)
+        + &left_out(report)
+        + &unjudged(results)
+        + &sentence
+}
+
+/// All that a pass of each scenario leaves open.
+pub(crate) fn warnings(results: &Results<'_>) -> String {
+    let Results { scenarios, report, .. } = results;
+    [bare_nodes(report), limits(results), unavailable(scenarios, report), untried(scenarios, report)].concat()
+}
+
+/// The demands that some scenario makes in vain.
+fn unjudged(results: &Results<'_>) -> String {
+    let marks = results.each().flat_map(|(_, _, tally)| tally.unreachable_marks().map(Mark::name));
+    let mut demands = BTreeSet::<&str>::from_iter(marks);
+    demands.extend(results.details.accounts.iter().flat_map(|account| account.unjudged()));
+    if demands.is_empty() {
+        String::new()
+    } else {
+        format!("not judged in some scenarios: {}\n", Vec::from_iter(demands).join(", "))
+    }
 }
 
 /// The faults and conditions that a user's protocol cannot meet, over all scenarios.
@@ -166,8 +192,12 @@ fn add(all: &mut Tally, tally: &Tally) {
     *all.faults.entry(String::new()).or_default() += tally.faults.values().sum::<u64>();
 }
 
-/// Notes on the arena: the checkers that ran, the network traffic, and everything that it could not do or judge.
-fn arena(scenarios: &[Named], report: &Report) -> String {
+/// Notes on the arena: the checkers that ran, and the network traffic.
+fn arena(report: &Report) -> String {
+    // The checkers of a program see only what it prints, so their number would say nothing.
+    if program().system.has_programs() {
+        return String::new();
+    }
     let CheckersJson { ran, not_run } = report.arena.into();
     let mut out = format!("{} checkers ran", ran.len());
     if !not_run.is_empty() {
@@ -175,18 +205,23 @@ fn arena(scenarios: &[Named], report: &Report) -> String {
         out += &format!("; the {} checker needs --arena {}", not_run.join(", "), ArenaKind::Madsim);
     }
     out.push('\n');
-    let bare: u64 = report.tallies.iter().filter_map(|tally| tally.inexpressible.get(HANDLES)).sum();
-    if bare > 0 {
-        out += &format!(
-            "{bare} of {} had {BARE_NODES}\n",
-            counted(report.tallies.iter().map(|tally| tally.runs).sum::<u64>(), "run")
-        );
-    }
     if report.arena != ArenaKind::World {
         let Traffic { connections, frames, bytes, reconnects } = traffic(report);
         out += &format!("{}: {connections} connections, {reconnects} reconnects, {frames} frames, {bytes} bytes\n", report.arena);
     }
-    for (named, tally) in scenarios.iter().zip(&report.tallies) {
+    out
+}
+
+fn bare_nodes(report: &Report) -> String {
+    let bare: u64 = report.tallies.iter().filter_map(|tally| tally.inexpressible.get(HANDLES)).sum();
+    let runs = counted(report.tallies.iter().map(|tally| tally.runs).sum::<u64>(), "run");
+    if bare > 0 { format!("{bare} of {runs} had {BARE_NODES}\n") } else { String::new() }
+}
+
+/// Everything that the arena or the system could not do or judge.
+fn limits(results: &Results<'_>) -> String {
+    let (mut out, report) = (String::new(), &results.report);
+    for (at, named, tally) in results.each() {
         let lacking = tally.inexpressible.iter().filter(|(what, _)| **what != HANDLES);
         let what: Vec<_> = lacking.map(|(what, count)| format!("{what} {count}")).collect();
         if !what.is_empty() {
@@ -200,8 +235,8 @@ fn arena(scenarios: &[Named], report: &Report) -> String {
         if let Some(runs) = tally.marks.get(&Mark::OlderReleaseLeftBehind).filter(|runs| **runs > 0) {
             out += &format!("{}: {} (runs: {runs})\n", shown::name(&named.name), Mark::OlderReleaseLeftBehind.describe());
         }
-        let not_judged = tally.not_judged();
-        if tally.runs > 0 && !not_judged.is_empty() {
+        let not_judged = results.not_judged(at);
+        if !not_judged.is_empty() {
             out += &format!("{} not judged: {}\n", shown::name(&named.name), not_judged.join(", "));
         }
     }
@@ -244,25 +279,6 @@ fn untried(scenarios: &[Named], report: &Report) -> String {
             for fault in of(why).take(shown).filter_map(|place| named.scenario.faults.get(place)) {
                 let _ = writeln!(out, "  {}", line(fault));
             }
-        }
-    }
-    out
-}
-
-/// Scenarios that prove too little: a mark never came up, or too many runs had no core. `missed` has the marks of a user's system.
-pub(crate) fn vacuous(scenarios: &[Named], report: &Report, missed: &[Vec<String>]) -> String {
-    let mut out = String::new();
-    for ((Named { name, scenario }, tally), missed) in scenarios.iter().zip(&report.tallies).zip(missed) {
-        let (runs, unavailable) = (tally.runs, tally.unavailable);
-        let missing: Vec<_> =
-            tally.missing(scenario).iter().map(|mark| mark.name()).chain(missed.iter().map(String::as_str)).collect();
-        if runs >= RUNS_FOR_MARKS && !missing.is_empty() {
-            let is = if runs >= SEARCHED_RUNS_MAX { "is" } else { "may be" };
-            let _ = writeln!(out, "\n{name} {is} vacuous: {} never happened in {runs} runs", missing.join(", "));
-        }
-        if tally.is_rarely_available() {
-            let said = "more than a tenth of its runs had no core";
-            let _ = writeln!(out, "\n{name} is vacuous: {said}, {unavailable} of {runs}");
         }
     }
     out
@@ -314,6 +330,13 @@ mod tests {
         (["one", "two"].map(|name| Named { name: name.to_owned(), scenario: scenario.clone() }).into(), report)
     }
 
+    fn results<'a>(scenarios: &'a [Named], report: &Report) -> Results<'a> {
+        let mut results = Results { scenarios, report: report.clone(), ..Results::default() };
+        results.details.accounts.resize_with(scenarios.len(), Default::default);
+        results.details.missed_marks.resize_with(scenarios.len(), Vec::new);
+        results
+    }
+
     #[test]
     fn many_scenarios_are_summed_up_by_folder() {
         let (scenarios, found) = report(ArenaKind::World, &[("loss", 3)]);
@@ -321,27 +344,27 @@ mod tests {
         let scenarios = Vec::from_iter((0..30).map(|n| Named { name: name(n), ..scenarios[0].clone() }));
         let mut found = Report { tallies: vec![found.tallies[0].clone(); 30], ..found };
         found.tallies[1].verdict = Some(Verdict::Vacuous);
-        let short = whole(&scenarios, &found, false);
+        let short = whole(&results(&scenarios, &found), false);
         let lines = Vec::from_iter(short.lines());
-        assert_eq!(lines.len(), 7, "{short}");
+        assert_eq!(lines.len(), 8, "{short}");
         assert!(lines[2].starts_with("disks/ (10)") && lines[2].ends_with("vacuous") && lines[3].ends_with("pass"), "{short}");
-        assert!(lines[6].starts_with("29 of 30 scenarios passed"), "{short}");
-        assert!(whole(&scenarios, &found, true).contains("\nreads/29 asked for what world cannot do"));
+        assert!(lines[7].starts_with("29 of 30 scenarios passed"), "{short}");
+        assert!(whole(&results(&scenarios, &found), true).contains("\nreads/29 asked for what world cannot do"));
         assert_eq!([5, 1_234, 12_345, 1_234_567].map(|ms| rounded(ms * 1_000_000)), ["0.005s", "1.23s", "12.3s", "1234s"]);
     }
 
     #[test]
     fn another_arena_than_the_world_says_what_went_over_its_wires_and_what_it_cannot_do() {
         let (scenarios, found) = report(ArenaKind::Madsim, &[("loss", 3), ("link", 1)]);
-        let said = arena(&scenarios, &found);
+        let said = whole(&results(&scenarios, &found), false);
         assert!(said.contains("madsim: 12 connections, 4 reconnects, 140 frames, 1600 bytes\n"), "{said}");
         assert!(said.contains("two asked for what madsim cannot do: link 1, loss 3\n"), "{said}");
         assert!(said.contains("one not judged: link\n"), "{said}");
-        let json = serde_json::to_value(RunJson::new(&scenarios, &found, Vec::new(), false)).expect("JSON");
+        let json = serde_json::to_value(RunJson::new(&results(&scenarios, &found), Vec::new(), false)).expect("JSON");
         assert_eq!((&json["reconnects"], &json["results"][1]["bytes"]), (&4.into(), &800.into()));
         assert_eq!((&json["results"][0]["arena"], &json["results"][0]["inexpressible"]["loss"]), (&"madsim".into(), &3.into()));
         assert_eq!(json["results"][0]["not_judged"], serde_json::json!(["link"]));
-        let (scenarios, found) = report(ArenaKind::World, &[]);
-        assert_eq!(arena(&scenarios, &found), "12 checkers ran; the transport checker needs --arena madsim\n");
+        let (_, found) = report(ArenaKind::World, &[]);
+        assert_eq!(arena(&found), "12 checkers ran; the transport checker needs --arena madsim\n");
     }
 }

@@ -3,12 +3,11 @@
 //! Read next: [`trials`], the tests.
 
 mod programs;
+mod target;
 mod trials;
 
 use std::fmt::Display;
 use std::ops::Range;
-use std::panic::Location;
-use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Arc;
 
@@ -18,17 +17,9 @@ pub use squall_harness::application::{Context, Draw, Held, Owed, Sim, Testable};
 use squall_raft::server::handle::Replicated;
 use squall_raft::{ClusterClient, Failure, Machine, Raft};
 
-use crate::campaign::system::AnySystem;
-use crate::cli::program::{PREFIX, Program};
+pub(crate) use self::target::Target;
 use crate::disk::Volume;
 use crate::run::subject::Subject;
-use crate::scenario::{self, ScenarioError, Source};
-
-/// The folder of the user's scenario files, below the package.
-const SCENARIOS: &str = "scenarios";
-
-/// The bundled scenarios of a test target that names none, and has no files of its own.
-const DEFAULT_SCENARIOS: [&str; 3] = ["leader-crash", "lossy-network", "snapshots/any"];
 
 /// A test target for a [`Machine`]: each scenario and each recorded failure is a test, and `squall`'s commands run with it.
 ///
@@ -257,13 +248,29 @@ impl<M: Testable> Storm<M> {
     }
 
     /// Runs the tests, or the command behind the argument `squall`. It must be the `main` of a target with `harness = false`.
+    ///
+    /// # Panics
+    /// Inside of a `#[test]`, which needs [`Self::test`].
     #[must_use]
     #[track_caller]
     pub fn main(self) -> ExitCode {
+        self.target().main()
+    }
+
+    /// Runs all scenarios and records as one ordinary `#[test]`. It starts that test again in a second process, so the code
+    /// before this call runs twice. Storms with one [name](Self::named) share their records.
+    ///
+    /// # Panics
+    /// If a scenario or a record fails.
+    #[track_caller]
+    pub fn test(self) {
+        self.target().test();
+    }
+
+    fn target(self) -> Target {
         let Self { name, bundled, seeds, rules, actors, old, is_bare } = self;
         let new = Version { code: Arc::new(rules), actors };
-        note_if_unoptimised();
-        main(&name, old.and_then(|old| application::system(&name, new, old, is_bare)), bundled, seeds, Location::caller())
+        Target { name, system: Box::new(move |name| application::system(name, new, old?, is_bare)), bundled, seeds }
     }
 }
 
@@ -271,81 +278,6 @@ impl<M: Testable> Storm<M> {
 #[must_use]
 #[track_caller]
 pub fn subject_main<S: Subject + Sync>(name: &str, subject: S, bundled: &[&str]) -> ExitCode {
-    main(name, Ok(Box::new(subject)), Some(bundled.iter().map(|name| (*name).to_owned()).collect()), None, Location::caller())
-}
-
-/// Tells why the tests, a campaign or a hunt will be slow.
-pub(crate) fn note_if_unoptimised() {
-    let arguments = Vec::from_iter(std::env::args_os().skip(1));
-    let has_many_runs = match &arguments[..] {
-        [first, command, ..] if first == PREFIX => command == "run" || command == "hunt",
-        _ => !arguments.iter().any(|argument| argument == "--list" || argument == "--help"),
-    };
-    if has_many_runs && squall_harness::is_unoptimised() {
-        squall_ctl::terminal::err(format_args!(
-            "note: the simulator is not optimised, so these runs take several times as long. Copy all of \
-             `[profile.dev.package]` from \"Your own state machine\" in the README of `squall-sim`.\n"
-        ));
-    }
-}
-
-/// Runs the test target of a system, or says why there is no such system.
-pub(crate) fn main(
-    name: &str,
-    system: Result<Box<dyn AnySystem>, String>,
-    bundled: Option<Vec<String>>,
-    seeds: Option<Range<u64>>,
-    caller: &Location<'_>,
-) -> ExitCode {
-    let system = match system {
-        Ok(system) => Box::leak(system),
-        Err(why) => return trials::refuse(&format!("{name}: {why}")),
-    };
-    Program {
-        name: Some(name.to_owned()),
-        prefix: vec![PREFIX.to_owned()],
-        system,
-        scenarios: Box::new(move || scenarios(bundled.as_ref())),
-    }
-    .install();
-    let command = own_command(caller.file()).leak();
-    let arguments = Vec::from_iter(std::env::args_os().skip(1));
-    // The prefix alone is a filter of `cargo test`, which all test targets get.
-    match &arguments[..] {
-        [first, _, ..] if first == PREFIX && !is_filter(&arguments) => crate::cli::main_with(command, arguments),
-        _ => trials::main(command, seeds),
-    }
-}
-
-/// Returns whether the prefix is followed by options of a test runner instead of a command.
-fn is_filter(arguments: &[std::ffi::OsString]) -> bool {
-    arguments[1].to_str().is_some_and(|second| second.starts_with('-') && !["-h", "--help", "-V", "--version"].contains(&second))
-}
-
-/// The command that starts this program, up to the name of one of `squall`'s commands.
-fn own_command(source_file: &str) -> String {
-    let program = std::env::current_exe().unwrap_or_default();
-    let is_test = program.parent().is_some_and(|folder| folder.ends_with("deps"));
-    let built = program.file_name().and_then(|name| Some(name.to_str()?.rsplit_once('-')?.0));
-    let (Ok(package), Some(built), true) = (std::env::var("CARGO_PKG_NAME"), built, is_test) else {
-        return format!("{} {PREFIX}", squall_ctl::shell::quoted(&program));
-    };
-    // The name of the program has underscores where the name of the target has dashes.
-    let target = source_file.trim_end_matches(".rs").split('/').rfind(|part| part.replace('-', "_") == built).unwrap_or(built);
-    format!("cargo test -p {package} --test {target} -- {PREFIX}")
-}
-
-/// The user's own scenarios, and the bundled ones with these names.
-fn scenarios(bundled: Option<&Vec<String>>) -> Result<Vec<Source>, ScenarioError> {
-    let mut sources = if Path::new(SCENARIOS).is_dir() { scenario::load(SCENARIOS)? } else { Vec::new() };
-    let default = DEFAULT_SCENARIOS.into_iter().filter(|_| bundled.is_none() && sources.is_empty());
-    for name in Vec::from_iter(bundled.into_iter().flatten().map(String::as_str).chain(default)) {
-        for source in crate::cli::run::sources(name)? {
-            // A user's file hides the bundled scenario of its name.
-            if sources.iter().all(|known| known.name != source.name) {
-                sources.push(source);
-            }
-        }
-    }
-    Ok(sources)
+    let bundled = Some(bundled.iter().map(|name| (*name).to_owned()).collect());
+    Target { name: name.to_owned(), system: Box::new(|_| Ok(Box::new(subject))), bundled, seeds: None }.main()
 }

@@ -1,12 +1,14 @@
 //! Puts unchanged executables under the storm, in one test target. Not here: all the rest ([`crate::programs`]).
 
-use std::panic::Location;
 use std::process::ExitCode;
 
 use clap::Parser as _;
+use libtest_mimic::{Arguments, Trial};
 use squall_ctl::shell::quoted;
 
-use crate::programs::{self, Options};
+use super::Target;
+use crate::cli::program::PREFIX;
+use crate::programs::{self, OTHER_PLATFORM, Options};
 
 /// A test target for unchanged executables: each scenario and each recorded failure is a test, and `squall`'s commands run with
 /// them. It needs Linux on x86-64. The guide is `docs/programs.md`.
@@ -64,10 +66,28 @@ impl Programs {
     #[must_use]
     #[track_caller]
     pub fn main(self) -> ExitCode {
+        if !cfg!(programs) && std::env::args_os().nth(1).is_none_or(|first| first != PREFIX) {
+            let skipped = Trial::test(format!("{} needs Linux on x86-64", self.name), || Err(OTHER_PLATFORM.into()));
+            return libtest_mimic::run(&Arguments::from_args(), vec![skipped.with_ignored_flag(true)]).exit_code();
+        }
+        self.target().main()
+    }
+
+    /// Runs all scenarios and records as one ordinary `#[test]`, as [`crate::Storm::test`] does.
+    ///
+    /// # Panics
+    /// If a scenario or a record fails, or on another platform. A running test cannot skip itself, so give it
+    /// `#[cfg_attr(not(all(target_os = "linux", target_arch = "x86_64")), ignore)]`.
+    #[track_caller]
+    pub fn test(self) {
+        self.target().test();
+    }
+
+    fn target(self) -> Target {
         let words =
             shlex::split(&self.options).ok_or_else(|| format!("found an open quote in `{}`, expected its end", self.options));
         let options = words.and_then(|words| Options::try_parse_from(words).map_err(|error| error.to_string()));
         let bundled = self.bundled.unwrap_or_else(|| vec![programs::FOLDER.to_owned()]);
-        super::main(&self.name, options.and_then(programs::system), Some(bundled), None, Location::caller())
+        Target { name: self.name, system: Box::new(|_| programs::system(options?)), bundled: Some(bundled), seeds: None }
     }
 }

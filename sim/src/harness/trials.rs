@@ -2,10 +2,10 @@
 //!
 //! `SQUALL_SEEDS=N` sets the number of seeds of a scenario, and `SQUALL_SEED=B` the first one. Both override `Storm::seeds`.
 //! `SQUALL_SHRINK=N` is the option `--shrink` of a campaign. `SQUALL_RETRY=N` gives the other seeds of a record N million events.
+//! `SQUALL_STRICT=1` is the option `--strict`.
 
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
 
@@ -16,12 +16,16 @@ use squall_ctl::shell;
 use crate::campaign::panics;
 use crate::campaign::single::{How, Judged, Ran};
 use crate::campaign::sweep::{Job, Listener, RUNS_FOR_MARKS, Sums, Sweep, Tally, Untried};
+use crate::campaign::verdict::Verdict;
 use crate::cli::aftermath::{self, Aftermath};
 use crate::cli::failures::replay_command;
 use crate::cli::loaded::Scenarios;
 use crate::cli::program::{PREFIX, program};
+use crate::cli::results::{Results, describe_account};
 use crate::cli::run::{self, number};
+use crate::cli::smoke::{SmokeFailure, smoke_run};
 use crate::cli::{failures, summary};
+use crate::run::account::Account;
 use crate::scenario::Source;
 use crate::scenario::error::read_file;
 use crate::seeds::record::{self, Record, Status};
@@ -35,7 +39,16 @@ const SEEDS_MAX: u64 = 1_000_000;
 /// The events for the retries of a record, for each seed of a scenario. The default of 20 seeds makes it a million.
 const RETRY_EVENTS: u64 = 50_000;
 
-/// Lines about records that did not simply replay. They follow the results, so that they break no line of those.
+/// The exit code of a test runner after a failure.
+const FAILED: u8 = 101;
+
+/// The account of all scenarios so far.
+static ACCOUNT: Mutex<Option<Account>> = Mutex::new(None);
+
+/// The result of the smoke run, which the first scenario makes.
+static SMOKE: OnceLock<Result<Option<SmokeFailure>, String>> = OnceLock::new();
+
+/// Warnings, and lines about records that did not simply replay. They follow the results, so that they break no line of those.
 static NOTES: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// The open records, with the causes of their failures in this build. A record that cannot be read fails its own test.
@@ -47,25 +60,31 @@ static OPEN_RECORDS: LazyLock<Vec<(PathBuf, Cause)>> = LazyLock::new(|| {
     replay::files(Path::new(failures::OUT)).unwrap_or_default().into_iter().filter_map(with_cause).collect()
 });
 
-pub(super) fn main(command: &'static str, seeds: Option<Range<u64>>) -> ExitCode {
+pub(super) fn main(command: &'static str, seeds: Option<Range<u64>>, arguments: &Arguments) -> u8 {
     panics::keep_quiet();
     shell::set_command(command);
     crate::cli::logging::install_subscriber(false);
-    let arguments = Arguments::from_args();
-    let code =
-        trials(seeds, &arguments).map_or_else(|why| refuse(&why), |trials| libtest_mimic::run(&arguments, trials).exit_code());
+    let run = |trials| if libtest_mimic::run(arguments, trials).has_failed() { FAILED } else { 0 };
+    let code = trials(seeds, arguments).map_or_else(|why| refuse(&why), run);
+
+    let account = ACCOUNT.lock().unwrap_or_else(PoisonError::into_inner).take();
+    warn(account.map(|account| describe_account(&account.judged, &account.excused)).unwrap_or_default());
     squall_ctl::terminal::err(format_args!("{}", NOTES.lock().unwrap_or_else(PoisonError::into_inner).concat()));
     code
 }
 
 fn note(record: &Path, what: &str) {
-    NOTES.lock().unwrap_or_else(PoisonError::into_inner).push(format!("{}: {what}\n", squall_ctl::shown::path(record)));
+    warn(format!("{}: {what}\n", squall_ctl::shown::path(record)));
+}
+
+fn warn(lines: String) {
+    NOTES.lock().unwrap_or_else(PoisonError::into_inner).push(lines);
 }
 
 /// Ends the program for a mistake in its settings.
-pub(super) fn refuse(why: &str) -> ExitCode {
+pub(super) fn refuse(why: &str) -> u8 {
     squall_ctl::terminal::err(format_args!("{why}\n"));
-    ExitCode::from(crate::cli::USAGE)
+    crate::cli::USAGE
 }
 
 /// The first seed of each scenario, unless it is to be drawn, and the number of its seeds. The environment overrides the seeds
@@ -98,12 +117,36 @@ fn trials(seeds: Option<Range<u64>>, arguments: &Arguments) -> Result<Vec<Trial>
     let (base, count) = base_and_count(seeds)?;
     let base = base.unwrap_or_else(|| draw_base(arguments));
     let shrink = number("SQUALL_SHRINK")?.map_or(aftermath::SHRINK, |millions| u32::try_from(millions).unwrap_or(u32::MAX));
+    let settings = Settings { base, count, shrink, is_strict: number("SQUALL_STRICT")?.is_some_and(|switch| switch > 0) };
+
     let sources = (program().scenarios)().map_err(|error| error.to_string())?;
-    let of_scenario = |source: Source| Trial::ignorable_test(source.name.clone(), move || scenario(&source, base, count, shrink));
+    // nextest takes each test that it has started for a pass. It skips only those that are listed as ignored.
+    let lists_ignored = arguments.list && arguments.ignored;
+    let of_scenario = |source: Source| {
+        let is_ignored = lists_ignored && is_postponed(&source, settings);
+        Trial::ignorable_test(source.name.clone(), move || scenario(&source, settings)).with_ignored_flag(is_ignored)
+    };
+
     let records = replay::files(Path::new(failures::OUT)).map_err(|error| format!("{}: {error}", failures::OUT))?;
     let events = number("SQUALL_RETRY")?.map_or(retried_seeds * RETRY_EVENTS, |millions| millions.saturating_mul(1_000_000));
-    let of_record = |path: PathBuf| Trial::ignorable_test(path.display().to_string(), move || regression(&path, events, shrink));
+    if sources.is_empty() && records.is_empty() {
+        return Err("found no scenario and no record, expected a file in `scenarios/` or the name of a bundled one".to_owned());
+    }
+    let of_record = |path: PathBuf| {
+        let is_ignored = lists_ignored && other_system(&path).is_some();
+        Trial::ignorable_test(path.display().to_string(), move || regression(&path, events, shrink)).with_ignored_flag(is_ignored)
+    };
     Ok(sources.into_iter().map(of_scenario).chain(records.into_iter().map(of_record)).collect())
+}
+
+/// The settings of each scenario's test.
+#[derive(Clone, Copy)]
+struct Settings {
+    /// The first seed, and the number of seeds.
+    base: u64,
+    count: u64,
+    shrink: u32,
+    is_strict: bool,
 }
 
 /// Stops a sweep at its first failure that no open record has, and keeps that one.
@@ -127,17 +170,35 @@ impl Listener for FailFast {
     }
 }
 
-fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<Completion, Failed> {
-    let read = Scenarios::of(source)?;
-    let named = &read.named;
+/// Runs the seeds of a scenario, up to its first new failure.
+fn sweep(read: &Scenarios, Settings { base, count, .. }: Settings) -> Result<(Results<'_>, FailFast), String> {
     let jobs = Vec::from_iter((0..count).map(|n| Job { scenario: 0, seed: base.wrapping_add(n), twice: n == 0 }));
-    let listener = FailFast::default();
-    let sweep = Sweep { scenarios: named, jobs: &jobs, workers: 1, how: How::default(), stop: &listener.stop };
-    let sums = Sums::new(named);
+    let (listener, sums) = (FailFast::default(), Sums::new(&read.named));
+    let sweep = Sweep { scenarios: &read.named, jobs: &jobs, workers: 1, how: How::default(), stop: &listener.stop };
     sweep.run_and_search(&sums, read.tested(), &listener).map_err(|(name, error)| format!("{name}: {error}"))?;
-    let missed = sums.missed_own_marks();
-    let report = sums.take(&sweep);
-    let again = |seed| read.replay(&Job { scenario: 0, seed, twice: false }, sweep.how.arena);
+    let (report, details) = sums.take_with_details(&sweep);
+    Ok((Results { scenarios: &read.named, report, details }, listener))
+}
+
+/// Returns whether a scenario fails, but only with the causes of open records.
+fn is_postponed(source: &Source, settings: Settings) -> bool {
+    let Some(read) = Scenarios::of(source).ok().filter(|_| !OPEN_RECORDS.is_empty()) else { return false };
+    sweep(&read, settings).is_ok_and(|(_, listener)| listener.open.get().is_some() && listener.first.get().is_none())
+}
+
+fn scenario(source: &Source, settings @ Settings { base, shrink, .. }: Settings) -> Result<Completion, Failed> {
+    let read = Scenarios::of(source)?;
+    let smoke = SMOKE.get_or_init(|| smoke_run(&read, base).map_err(|refused| refused.0)).as_ref()?;
+    if let Some(failure) = smoke.as_ref().filter(|failure| failure.is_of_set_up) {
+        return Err((&failure.text).into());
+    }
+
+    let (mut results, listener) = sweep(&read, settings)?;
+    if settings.is_strict {
+        results.be_strict();
+    }
+    let report = &results.report;
+    let again = |seed| read.replay(&Job { scenario: 0, seed, twice: false }, report.arena);
     if let Some((job, said)) = report.panicked.first() {
         return Err(format!("seed {}: {}\n  again: {}", job.seed, program().blame(said), again(job.seed)).into());
     }
@@ -155,8 +216,18 @@ fn scenario(source: &Source, base: u64, count: u64, shrink: u32) -> Result<Compl
             "found a fault that hit nobody, and no leader; expected a call of `io.leads`, or faults with other targets".into()
         );
     }
-    let vacuous = summary::vacuous(named, &report, &missed);
-    if vacuous.is_empty() { Ok(Completion::Completed) } else { Err(format!("{} (SQUALL_SEED={base})", vacuous.trim()).into()) }
+    if let Some(failure) = smoke.as_ref().filter(|_| OPEN_RECORDS.is_empty()) {
+        return Err((&failure.text).into());
+    }
+
+    let (reasons, warnings) = (results.vacuity(0), summary::warnings(&results));
+    if report.verdict() == Verdict::Vacuous {
+        let reasons = if reasons.is_empty() { format!("{} is vacuous", source.name) } else { reasons.join("\n") };
+        return Err(format!("{warnings}{reasons} (SQUALL_SEED={base})").into());
+    }
+    warn(warnings);
+    ACCOUNT.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert_default().add(&results.account());
+    Ok(Completion::Completed)
 }
 
 /// Records a failure, shrinks it and describes it. `again` is the command that repeats it without a record.
@@ -175,12 +246,18 @@ fn recorded(judged: &Judged, cause: &Cause, shrink: u32, again: &str) -> String 
     }
 }
 
+/// The system of a record, if it is not this one. Several test targets share the folder. A file that names no system, or cannot be
+/// read, fails in each of them.
+fn other_system(record: &Path) -> Option<String> {
+    let (theirs, _) = record::split_system(&read_file(record).ok()?)?;
+    (Some(&theirs) != program().name.as_ref()).then_some(theirs)
+}
+
 /// A record must pass, unless a person has marked it as open. Then it must fail as recorded. If its trace has changed, other seeds
 /// look for its failure for so many events.
 fn regression(path: &Path, events: u64, shrink: u32) -> Result<Completion, Failed> {
-    // Several test targets share the folder. A file that names no system, or cannot be read, fails in each of them.
-    let ours = program().name.as_deref().unwrap_or_default();
-    if let Some((theirs, _)) = record::split_system(&read_file(path)?).filter(|(theirs, _)| theirs != ours) {
+    if let Some(theirs) = other_system(path) {
+        let ours = program().name.as_deref().unwrap_or_default();
         let remedy = format!("if the system was renamed, write `system: {ours:?}` in the record");
         note(path, &format!("skipped, because it is a record of {theirs:?} and this target tests {ours:?}; {remedy}"));
         return Ok(Completion::ignored());

@@ -16,6 +16,19 @@ use super::Options;
 
 pub(super) const EXAMPLE: &str = r#"{"type":"invoke","f":"put","key":"k","value":1}"#;
 
+const FIELDS: [&str; 8] = ["type", "f", "key", "value", "process", "error", "index", "time"];
+
+const READS: &[&str] = &["get", "read", "contains"];
+
+/// The writes whose result says something about the state.
+const CONDITIONAL_WRITES: &[&str] = &["cas", "dequeue", "pop", "acquire", "release"];
+
+/// The writes that do so only if they return another value than their argument.
+const WRITES_WITH_RESULTS: &[&str] = &["add", "remove", "del", "delete"];
+
+const OPERATIONS: [&[&str]; 4] =
+    [READS, CONDITIONAL_WRITES, WRITES_WITH_RESULTS, &["put", "write", "app", "append", "enqueue", "push"]];
+
 #[derive(Clone, Default)]
 pub(super) struct History {
     lines: Vec<String>,
@@ -25,43 +38,67 @@ pub(super) struct History {
     processes: BTreeMap<(u64, String), (u64, Option<usize>)>,
     last_ns: u64,
     in_flight_max: u64,
+    /// True once an answer depends on the state, so that the model could refute it.
+    pub is_refutable: bool,
 }
 
 #[derive(Clone)]
 struct Operation {
     called: Called,
+    /// Its process in the history. Each start of a client has other ones.
+    process: u64,
+    argument: String,
     is_read: bool,
     is_ok: bool,
     /// Its last line.
     printed: Evidence,
 }
 
-/// The fields of a line, if it is an event.
-pub(super) fn event_in(line: &str) -> Option<Result<Map<String, Value>, String>> {
-    (line.starts_with('{') && line.contains("\"f\""))
-        .then(|| serde_json::from_str(line).map_err(|error| format!("JSON ({error})")))
+/// The fields of an event.
+type Event = Map<String, Value>;
+
+/// The event in a line, also after a logger's prefix. An error says what was expected of a line that was meant as one.
+pub(super) fn event_in(line: &str) -> Option<Result<Event, String>> {
+    let has_key = |name: &str| ['"', '\''].iter().any(|quote| line.contains(&format!("{quote}{name}{quote}")));
+    let (mut rest, mut error) = (has_key("f").then_some(line)?, None);
+    while let Some(at) = rest.find('{') {
+        let mut objects = serde_json::Deserializer::from_str(&rest[at..]).into_iter::<Event>();
+        match objects.next()? {
+            Ok(object) if is_event(&object) => return Some(Ok(object)),
+            Ok(_) => (rest, error) = (&rest[at + objects.byte_offset()..], None),
+            Err(why) => (rest, error) = (&rest[at + 1..], Some(why)),
+        }
+    }
+    error.filter(|_| has_key("type")).map(|error| Err(format!("JSON ({error})")))
+}
+
+/// A line of a log may have the fields `f` and `type`, too.
+fn is_event(object: &Event) -> bool {
+    let has_only_ours = object.keys().all(|name| FIELDS.contains(&name.as_str()));
+    let has_our_type = match object.get("type").and_then(Value::as_str) {
+        Some("info") => object.get("f").and_then(Value::as_str).is_some_and(|name| OPERATIONS.concat().contains(&name)),
+        kind => matches!(kind, Some("invoke" | "ok" | "fail")),
+    };
+    object.contains_key("f") && (has_only_ours || has_our_type)
 }
 
 impl History {
-    /// Adds an event. An error says what was expected instead.
-    pub fn add(&mut self, start: u64, mut event: Map<String, Value>, printed: Evidence) -> Result<(), String> {
+    /// Adds an event of one start of a client. An error says what was expected instead.
+    pub fn add(&mut self, (client, start): (u64, u64), mut event: Event, printed: Evidence) -> Result<(), String> {
         let word = |name| event.get(name).map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned)).unwrap_or_default();
         let (number, at_ns) = (self.processes.len() as u64 + 1, printed.at_ns);
-        let (client, open) = self.processes.entry((start, word("process"))).or_insert((number, None));
+        let (process, open) = self.processes.entry((start, word("process"))).or_insert((number, None));
         match (word("type").as_str(), open.take()) {
             ("invoke", None) => {
                 let parts = ["f", "key", "value"].map(word).into_iter().filter(|part| !["", "null"].contains(&part.as_str()));
-                let called = Called {
-                    client: *client,
-                    at_ns,
-                    ends_ns: u64::MAX,
-                    question: Vec::from_iter(parts).join(" "),
-                    outcome: None,
-                };
+                let called =
+                    Called { client, at_ns, ends_ns: u64::MAX, question: Vec::from_iter(parts).join(" "), outcome: None };
                 *open = Some(self.operations.len());
                 self.operations.push(Operation {
                     called,
-                    is_read: ["get", "read", "contains"].contains(&&*word("f")),
+                    process: *process,
+                    argument: word("value"),
+                    is_read: READS.contains(&&*word("f")),
                     is_ok: false,
                     printed,
                 });
@@ -75,6 +112,11 @@ impl History {
             }
             (kind @ ("ok" | "fail"), Some(open)) => {
                 let operation = &mut self.operations[open];
+                let has_result = ![&*operation.argument, "", "null"].contains(&&*word("value"));
+                let is = |names: &[&str]| names.contains(&&*word("f"));
+                self.is_refutable |=
+                    kind == "ok" && (is(READS) || is(CONDITIONAL_WRITES) || is(WRITES_WITH_RESULTS) && has_result);
+
                 let answer =
                     if kind == "ok" { format!("-> {}", event.get("value").unwrap_or(&Value::Null)) } else { "fails".to_owned() };
                 operation.called.outcome = Some(format!("{} {answer}", operation.called.question));
@@ -89,7 +131,7 @@ impl History {
         // Lines of one instant keep their order.
         self.last_ns = at_ns.max(self.last_ns + 1);
         event.remove("index");
-        event.extend([("process".to_owned(), (*client).into()), ("time".to_owned(), self.last_ns.into())]);
+        event.extend([("process".to_owned(), (*process).into()), ("time".to_owned(), self.last_ns.into())]);
         self.lines.push(Value::from(event).to_string());
         self.in_flight_max = self.in_flight_max.max(self.processes.values().filter(|(_, open)| open.is_some()).count() as u64);
         Ok(())
@@ -99,6 +141,22 @@ impl History {
     pub fn is_served(&self, reads: bool, since_ns: u64) -> Option<bool> {
         let late = self.operations.iter().rev().take_while(|operation| operation.called.at_ns > since_ns);
         late.filter(|operation| operation.is_read == reads).map(|operation| operation.is_ok).max()
+    }
+
+    /// The number of operations that have succeeded.
+    pub fn answers(&self) -> u64 {
+        self.operations.iter().filter(|operation| operation.is_ok).count() as u64
+    }
+
+    /// Names each client in the checker's text as the story does, and drops the lines of a file that the user has never seen.
+    fn with_clients(&self, text: &str) -> String {
+        let client_of = |part: &str| {
+            let (process, rest) = part.split_once(" in line ")?;
+            let operation = self.operations.iter().find(|operation| process.parse() == Ok(operation.process))?;
+            Some(format!("{}{}", operation.called.client, rest.trim_start_matches(|sign: char| sign.is_ascii_digit())))
+        };
+        Vec::from_iter(text.split(" of client ").map(|part| client_of(part).unwrap_or_else(|| part.to_owned())))
+            .join(" of client ")
     }
 
     pub fn is_empty(&self) -> bool {
@@ -156,7 +214,7 @@ impl History {
                         let others = why.core.operations.iter().filter(|id| **id != why.operation).take(4);
                         let operation = |id: &u64| self.operations.get(usize::try_from(*id).ok()?);
                         let printed = |id: &u64| Some(operation(id)?.printed.clone());
-                        let violation = Violation::new(Property::Linearizability, text)
+                        let violation = Violation::new(Property::Linearizability, self.with_clients(&text))
                             .because(others.chain([&why.operation]).filter_map(printed));
                         let blamed = operation(&why.operation);
                         let wrong = WrongAnswer::new(violation, blamed.map(|blamed| blamed.printed.at_ns));
@@ -171,5 +229,24 @@ impl History {
                 format!("found {} in the printed operation {line}, expected {}", error.found, error.expected)
             }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_operation_may_have_a_prefix_and_a_line_of_a_log_is_none() {
+        let lines = [
+            (r#"12:00 INFO span{id=1}: {"type":"ok","f":"get","value":{"a":1}} took=3ms"#, Some(true)),
+            (r#"{"type":"info","f":"put","why":"timeout"}"#, Some(true)),
+            (r#"{"type":"invok","f":"get"}"#, Some(true)),
+            ("{'type': 'ok', 'f': 'get'}", Some(false)),
+            (r#"{"level":"info","key":"f"}"#, None),
+            (r#"{"type":"info","f":"main.go","msg":"stored"}"#, None),
+            (r#"{"msg":"got","body":{"type":"invoke","f":"get"}}"#, None),
+        ];
+        lines.into_iter().for_each(|(line, is_event)| assert_eq!(event_in(line).map(|event| event.is_ok()), is_event, "{line}"));
     }
 }

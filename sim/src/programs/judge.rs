@@ -6,15 +6,18 @@ use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use squall_checkers::violation::{Evidence, Property, Violation};
-use squall_core::system::{Judging, Sight};
+use squall_core::fault_model::Excuse;
+use squall_core::system::{Described as _, Judging, Sight};
 use squall_core::world::{DropReason, Observer, WorldEvent};
 use squall_linux::{Exit, Machine, Order, Report, Segment, request_in};
 use squall_raft::observation::RoleKind;
 use squall_raft::process::{DiskOp, Label as _};
 use squall_raft::types::NodeId;
 
+use super::clients::{ClientRecords, LastWords};
 use super::history::{self, History};
 use super::system::Programs;
+use super::uncaught::{self, Uncaught, without_colours};
 use crate::cli::{UNSUPPORTED, USAGE};
 use crate::scenario::Event;
 
@@ -27,6 +30,11 @@ const MARKS_MAX: usize = 1_000;
 /// A client may die of a closed connection, or of its own timeout.
 const SIGPIPE: i32 = 13;
 const SIGALRM: i32 = 14;
+
+const SIGABRT: i32 = 6;
+
+/// SIGBUS, SIGFPE and SIGSEGV. No program ends itself with these on purpose.
+const CRASHES: [i32; 3] = [7, 8, 11];
 
 /// A server that waits for nothing but its disk counts as recovered after so many operations.
 const RECOVERY_OPERATIONS_MAX: u64 = 12;
@@ -45,15 +53,22 @@ pub(super) struct Judge {
     /// Work for the hooks: such refusals, and the clients that have ended, each with its failures in a row.
     pub refusals: Vec<(NodeId, NodeId, Segment)>,
     pub ended_clients: Vec<(u8, u32)>,
-    /// By client: its ends since its last success.
-    failures: BTreeMap<u8, u32>,
+    pub clients: ClientRecords,
     /// The last sign of progress other than an operation, and whether such signs are expected.
     pub progress_ns: u64,
     pub expects_progress: bool,
+    /// The number of those signs.
+    pub signs: u64,
+    /// True once a program has printed `squall: progress`.
+    pub reports_progress: bool,
+    /// The classes of excused exceptions that are no errors of a connection.
+    pub unusual_errors: BTreeSet<String>,
     /// The last client that has failed, and the addresses of the servers. They may explain a lack of progress.
-    pub last_failure: Option<String>,
+    pub last_failure: Option<LastWords>,
     pub listeners: BTreeSet<SocketAddrV4>,
     last_term: u64,
+    /// By printed term: the first claim to lead it.
+    pub leaders: BTreeMap<u64, Evidence>,
 }
 
 #[derive(Clone, Default)]
@@ -65,8 +80,9 @@ struct Process {
     is_up: bool,
     /// True if it was asked to stop.
     may_end: bool,
-    /// The place of a panic whose message follows in the next line.
-    panic: Option<String>,
+    reader: uncaught::Reader,
+    /// The last uncaught error that was excused.
+    error: Option<Uncaught>,
 }
 
 impl Judge {
@@ -86,7 +102,11 @@ impl Judge {
             last_failure,
             listeners,
             last_term: 0,
-            failures: BTreeMap::new(),
+            clients: ClientRecords::default(),
+            signs: 0,
+            reports_progress: false,
+            unusual_errors: BTreeSet::new(),
+            leaders: BTreeMap::new(),
         }
     }
 
@@ -112,9 +132,12 @@ impl Judge {
         self.fail(who, "support", Property::GaveUp, what);
     }
 
-    /// Returns whether a server has a reason to give up.
-    fn is_excused(&self, (node, _): Who) -> bool {
-        self.sight.has_disk_failed(node)
+    /// The last lines of the first server and the first client, which may explain why nothing works.
+    pub fn last_lines(&self) -> Vec<Evidence> {
+        let first = |is_client: bool| {
+            self.processes.iter().find(|((_, client), process)| (*client > 0) == is_client && !process.lines.is_empty())
+        };
+        [false, true].into_iter().filter_map(first).flat_map(|(_, process)| process.lines.clone()).collect()
     }
 
     fn came_up(&mut self, node: u64) {
@@ -124,37 +147,77 @@ impl Judge {
     }
 
     fn printed(&mut self, who: Who, line: &str, at_ns: u64, event: u64) {
+        let line = &*without_colours(line);
         let short = &line[..line.floor_char_boundary(LINE_MAX)];
         let printed = Evidence { event, at_ns, node: who.0, what: short.to_owned() };
         let process = self.processes.entry(who).or_default();
         process.start = if process.start == 0 { event } else { process.start };
-        if let Some(fields) = history::event_in(line) {
-            if line.contains("\"ok\"") {
-                self.failures.remove(&who.1);
+
+        // A server may log the requests of its clients, and `squall: fail` may quote an operation.
+        let (options, request) = (&self.programs.spec.options, request_in(line));
+        let may_be_operation = line.starts_with('{') || request.is_none() && (who.1 > 0 || options.client.is_empty());
+        if let Some(fields) = may_be_operation.then(|| history::event_in(line)).flatten() {
+            let client = if who.1 > 0 { who.1.into() } else { who.0 };
+            self.clients.printed_operation(who.1);
+            if who.1 > 0 && fields.as_ref().is_ok_and(|fields| fields.get("type").is_some_and(|kind| kind == "ok")) {
+                self.clients.succeeded(who.1);
             }
-            let added = match self.programs.spec.options.model {
-                Some(_) => fields.and_then(|fields| self.history.add(process.start, fields, printed)),
+            let added = match options.model {
+                Some(_) => fields.and_then(|fields| self.history.add((client, process.start), fields, printed)),
                 None => Err("--model, by which such operations are judged".to_owned()),
             };
             return added.unwrap_or_else(|expected| self.refuse(who, USAGE, &format!("prints {short}; expected {expected}")));
         }
+
         process.lines.drain(..process.lines.len().saturating_sub(LAST_LINES - 1));
         process.lines.push_back(printed);
-        if let Some(place) = process.panic.take() {
-            self.fail(who, "panics", Property::Panic, &format!("panics at {place} {short}"));
-        } else if let Some(request) = request_in(line) {
+        let is_failure = options.fail_text.iter().any(|text| line.contains(text));
+        if let Some(error) = process.reader.printed(short, at_ns) {
+            self.judge_error(who, error);
+        }
+        if let Some(request) = request {
             self.obey(who, request, at_ns);
-        } else if self.programs.spec.options.fail_text.iter().any(|text| line.contains(text)) {
+        } else if is_failure {
             self.fail(who, "output", Property::StateMachineSafety, &format!("prints: {short}"));
-        } else if line.starts_with("thread '") && !self.is_excused(who) {
-            self.process(who).panic = line.split_once(" panicked at ").map(|(_, place)| place.to_owned());
+        }
+    }
+
+    fn judge_error(&mut self, who @ (node, client): Who, error: Uncaught) {
+        let excuse = match client {
+            _ if error.is_memory_fault() => None,
+            0 => self.sight.has_disk_failed(node).then_some(Excuse::HaltAfterDiskFault),
+            _ => (!error.is_assertion()).then_some(Excuse::ClientError),
+        };
+        match excuse {
+            Some(excuse) => self.sight.excuses.note(excuse),
+            None => self.fail(who, "panics", Property::Panic, &error.words()),
+        }
+        self.process(who).error = Some(error);
+    }
+
+    fn progressed(&mut self, at_ns: u64) {
+        (self.progress_ns, self.expects_progress, self.signs) = (at_ns, true, self.signs + 1);
+    }
+
+    fn claimed_term(&mut self, node: u64, term: u64, at_ns: u64, event: u64) {
+        let claim = Evidence { event, at_ns, node, what: format!("n{node} is leader of term {term}") };
+        let first = self.leaders.entry(term).or_insert_with(|| claim.clone());
+        if first.node != node {
+            let found = format!("n{} and n{node} have both printed that they lead term {term}", first.node);
+            self.sight.found_by("leaders", Some(Violation::new(Property::ElectionSafety, found).because([first.clone(), claim])));
         }
     }
 
     fn obey(&mut self, who: Who, request: &str, at_ns: u64) {
-        match request.split_once(' ').unwrap_or((request, "")) {
+        let (word, rest) = request.split_once(' ').unwrap_or((request, ""));
+        self.reports_progress |= word == "progress";
+        if word == "progress" && who.1 > 0 {
+            self.clients.succeeded(who.1);
+        }
+
+        match (word, rest) {
             ("fail" | "fail:", why) => self.fail(who, "output", Property::StateMachineSafety, &format!("fails: {why}")),
-            ("progress", _) => (self.progress_ns, self.expects_progress) = (at_ns, true),
+            ("progress", _) => self.progressed(at_ns),
             ("mark", name) => match kept(name) {
                 Some(name) => {
                     self.programs.notes().marks.insert(name.to_owned());
@@ -172,33 +235,61 @@ impl Judge {
         }
     }
 
-    fn ended(&mut self, who: Who, exit: &Exit, missed: &[String], at_ns: u64) {
-        let (is_client, may_end) = (who.1 > 0, self.process(who).may_end || self.is_excused(who));
-        let mut what =
-            self.process(who).lines.back().map_or_else(|| exit.to_string(), |last| format!("{exit} after: {}", last.what));
-        let of_user = missed.iter().map(|path| path.strip_prefix("/srv/").unwrap_or(path));
-        if let Some(path) = of_user
-            .filter(|path| !["/proc/", "/sys/", "/etc/"].iter().any(|it| path.starts_with(it)))
-            .find(|path| Path::new(path).is_file())
-        {
-            what += &format!("\n  its disk lacks {path}; `--file {path}` puts it there");
-        }
-        let options = &self.programs.spec.options;
-        match exit {
-            Exit::Unsupported(what) => self.refuse(who, UNSUPPORTED, what),
-            _ if may_end => {}
-            Exit::Code(0) if is_client || options.client.is_empty() => (self.progress_ns, self.expects_progress) = (at_ns, true),
-            Exit::Code(_) | Exit::Signal(SIGPIPE | SIGALRM) if is_client => {
-                (self.last_failure, self.expects_progress) = (Some(format!("{} {what}", self.name(who))), true);
+    fn ended(&mut self, who @ (node, client): Who, exit: &Exit, missed: &[String], at_ns: u64) {
+        let may_end = self.process(who).may_end;
+        let error = if let Exit::Code(code) = exit { self.process(who).reader.exited(*code, at_ns) } else { None };
+        let what =
+            match (error.as_ref().or(self.process(who).error.as_ref()).map(Uncaught::words), self.process(who).lines.back()) {
+                (Some(error), _) => format!("{error}, and {exit}"),
+                (None, Some(last)) => format!("{exit} after: {}", last.what),
+                (None, None) => exit.to_string(),
+            };
+        let last_error =
+            error.as_ref().or(self.processes[&who].error.as_ref()).filter(|error| client > 0 && !error.is_assertion());
+        self.unusual_errors.extend(last_error.and_then(Uncaught::unusual_class).map(str::to_owned));
+        let what = what + &hint_at_files(missed);
+
+        let has_crashed = matches!(exit, Exit::Signal(signal) if CRASHES.contains(signal))
+            || error.as_ref().is_some_and(Uncaught::is_memory_fault);
+        let (has_panicked, options) = (self.process(who).error.is_some(), &self.programs.spec.options);
+        let excuse = match exit {
+            Exit::Unsupported(what) => return self.refuse(who, UNSUPPORTED, what),
+            _ if has_crashed => Err(()),
+            _ if may_end => Ok((error.is_some() || *exit == Exit::Signal(SIGABRT)).then_some(Excuse::FailedShutdown)),
+            _ if client == 0 && self.sight.has_disk_failed(node) => Ok(Some(Excuse::HaltAfterDiskFault)),
+            Exit::Code(0) if self.clients.lacks_response(client) => Ok(Some(Excuse::ClientError)),
+            Exit::Code(0) if client > 0 || options.client.is_empty() => {
+                self.progressed(at_ns);
+                Ok(None)
             }
-            Exit::Code(code) if options.may_exit.contains(code) => self.last_failure = Some(format!("{} {what}", self.name(who))),
-            _ => self.fail(who, "exits", Property::Panic, &what),
+            _ if error.is_some_and(|error| client == 0 || error.is_assertion()) => Err(()),
+            Exit::Code(_) | Exit::Signal(SIGPIPE | SIGALRM) if client > 0 => Ok(Some(Excuse::ClientError)),
+            // It was built with `panic = "abort"`.
+            Exit::Signal(SIGABRT) if client > 0 && has_panicked => Ok(Some(Excuse::ClientError)),
+            Exit::Code(code) if options.may_exit.contains(code) => Ok(Some(Excuse::AllowedExit)),
+            _ => Err(()),
+        };
+        let Ok(excuse) = excuse else { return self.fail(who, "exits", Property::Panic, &what) };
+
+        let lines = self.processes.remove(&who).unwrap_or_default().lines;
+        let failure = excuse.map(|_| (format!("{} {what}", self.name(who)), lines.into()));
+        excuse.into_iter().for_each(|excuse| self.sight.excuses.note(excuse));
+        if matches!(excuse, Some(Excuse::ClientError | Excuse::AllowedExit)) {
+            self.last_failure.clone_from(&failure);
         }
-        self.processes.remove(&who);
-        let failures = self.failures.entry(who.1).or_default();
-        *failures = if *exit == Exit::Code(0) { 0 } else { *failures + 1 };
-        self.ended_clients.extend(is_client.then_some((who.1, *failures)));
+        if client > 0 {
+            self.expects_progress = true;
+            self.ended_clients.push((client, self.clients.ended(client, failure)));
+        }
     }
+}
+
+/// Names a file of the user that a process has looked for in vain.
+fn hint_at_files(missed: &[String]) -> String {
+    let of_user = missed.iter().map(|path| path.strip_prefix("/srv/").unwrap_or(path));
+    let mut of_user = of_user.filter(|path| !["/proc/", "/sys/", "/etc/"].iter().any(|it| path.starts_with(it)));
+    let path = of_user.find(|path| Path::new(path).is_file());
+    path.map(|path| format!("\n  its disk lacks {path}; `--file {path}` puts it there")).unwrap_or_default()
 }
 
 /// The name of a mark for as long as this process lives, unless there are too many.
@@ -223,6 +314,11 @@ impl Judging<Machine> for Judge {
 
 impl Observer<Machine> for Judge {
     fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, Machine>) {
+        if let WorldEvent::Delivered { message, .. } = event
+            && Machine::payload_bytes(message) > 0
+        {
+            message.client().into_iter().for_each(|client| self.clients.received(client, at_ns));
+        }
         match event {
             WorldEvent::Observed { node: NodeId(node), observation } => match observation {
                 Report::Line(process, line) => self.printed((node, *process), line, at_ns, number),
@@ -230,6 +326,9 @@ impl Observer<Machine> for Judge {
                 Report::Listens(_, address) => _ = self.listeners.insert(*address),
                 Report::Idle => self.came_up(node),
                 Report::Role(role, term) => {
+                    if *term > 0 {
+                        self.claimed_term(node, *term, at_ns, number);
+                    }
                     // Without terms, the latest claim wins.
                     self.last_term =
                         if *term == 0 { self.last_term.saturating_add((*role == RoleKind::Leader).into()) } else { *term };

@@ -5,6 +5,8 @@
 #![cfg_attr(not(programs), allow(dead_code, reason = "other targets only refuse the options"))]
 
 #[cfg(programs)]
+mod clients;
+#[cfg(programs)]
 mod commands;
 #[cfg(programs)]
 mod history;
@@ -15,18 +17,34 @@ mod options;
 mod system;
 #[cfg(programs)]
 mod target;
+#[cfg(programs)]
+mod uncaught;
 
 pub(crate) use self::options::Options;
 #[cfg(programs)]
 pub(crate) use self::target::system;
+use crate::run::account::Account;
 use crate::scenario::Source;
 
 /// The beginning of the names of [`scenarios`].
 pub(crate) const FOLDER: &str = "programs/";
 
+/// The beginning of the name of a smoke run's scenario. Its numbers of nodes and clients follow.
+const SMOKE: &str = "programs/smoke-";
+
+/// The check by which a smoke run fails if a client never works.
+pub(crate) const IDLE_CLIENT: &str = "clients";
+
+/// The names under which an account counts that programs have done their work.
+const ANSWERS: &str = "answers";
+const SIGNS_OF_PROGRESS: &str = "signs of progress";
+
+#[cfg(any(not(programs), feature = "harness"))]
+pub(crate) const OTHER_PLATFORM: &str = "found programs on another platform, expected Linux with glibc on x86-64";
+
 #[cfg(not(programs))]
 pub(crate) fn system(_: Options) -> Result<Box<dyn squall_core::runner::system::AnySystem>, String> {
-    Err("found programs on another platform, expected Linux with glibc on x86-64".to_owned())
+    Err(OTHER_PLATFORM.to_owned())
 }
 
 /// The scenarios that run if a command names none. They are short, and demand only what any service should survive.
@@ -44,4 +62,22 @@ pub(crate) fn scenarios() -> Vec<Source> {
     files
         .map(|(name, text)| Source { name: format!("{FOLDER}{name}"), file: format!("{FOLDER}{name}"), text: text.into() })
         .into()
+}
+
+/// The scenario of a smoke run.
+pub(crate) fn smoke(nodes: u64, clients: u64) -> Source {
+    let name = format!("{SMOKE}{nodes}-{clients}");
+    let text = format!(r#"Scenario(nodes: {nodes}, safety: "200ms", clients: [Kv(count: {})])"#, clients.clamp(1, 64));
+    Source { file: name.clone(), name, text }
+}
+
+/// The same by its name, for a replay.
+pub(crate) fn smoke_named(name: &str) -> Option<Source> {
+    let (nodes, clients) = name.strip_prefix(SMOKE)?.split_once('-')?;
+    Some(smoke(nodes.parse().ok()?, clients.parse().ok()?))
+}
+
+/// Returns whether any program of a run has reported a success.
+pub(crate) fn has_worked(account: &Account) -> bool {
+    [ANSWERS, SIGNS_OF_PROGRESS].iter().any(|name| account.judged.contains_key(*name))
 }

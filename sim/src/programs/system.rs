@@ -2,6 +2,7 @@
 //!
 //! The plan's clients only say how many there are. Not here: verdicts on single events (`judge`).
 
+use core::net::Ipv4Addr;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -9,13 +10,14 @@ use squall_checkers::model::kv::{Input, Kv, Output};
 use squall_checkers::violation::{Property, Violation};
 use squall_core::disk::Disk;
 use squall_core::network::LinkWeather;
+use squall_core::run::account::{Account, NO_ANSWER};
 use squall_core::run::clients::{ClientContext, Totals};
 use squall_core::run::faults::actions::Action;
 use squall_core::run::record::course::Called;
 use squall_core::run::settings::{self, SettingsError};
 use squall_core::system::{
-    Abilities, Asked, Begin, Caller, Clients, Context, Hooks, Next, Notice, Proposal, Setup, Sight, Standing, System, Turn,
-    WrongAnswer,
+    Abilities, Asked, Begin, Caller, Clients, Context, Hooks, Next, Notice, Proposal, Setup, Sight, Standing, System, SystemKind,
+    Turn, WrongAnswer,
 };
 use squall_core::world::Settings;
 use squall_entropy::v1::mix;
@@ -23,39 +25,22 @@ use squall_linux::{Config, Machine, Order};
 use squall_raft::membership::Configuration;
 use squall_raft::types::NodeId;
 
-use super::Options;
+use super::clients::LastWords;
 use super::commands::{Seat, Template};
 use super::judge::Judge;
+use super::{ANSWERS, IDLE_CLIENT, Options, SIGNS_OF_PROGRESS, SMOKE};
 use crate::How;
 use crate::plan::{Ends, Operation, Plan};
-use crate::scenario::{Capability, Nanos, What};
-
-/// The faults that need the engine's files, messages or operators, and damage that few programs survive.
-pub(super) const CANNOT: [Capability; 14] = {
-    use Capability::*;
-    [
-        LyingFsync,
-        BitRot,
-        RotAt,
-        Misdirection,
-        Wipe,
-        Renewal,
-        Slip,
-        Campaign,
-        HandOver,
-        Members,
-        Snapshot,
-        MessageKinds,
-        Garble,
-        QuietHealing,
-    ]
-};
+use crate::scenario::{Expect, Nanos, What};
 
 /// The least time for progress after the healing, whatever a scenario allows the engine.
 const SETTLE_NS_MIN: u64 = Nanos::ms(30_000).0;
 
 /// A run goes on for so long after that progress, so that reads can show what was lost.
 const AFTERWARDS_NS: u64 = Nanos::ms(450).0;
+
+/// A client that ends only at an error cannot show progress. So none is demanded once it has got responses for so long.
+const TALKING_NS: u64 = SETTLE_NS_MIN / 2;
 
 /// The time before a client starts, at first and after its end.
 const CLIENT_DELAY_NS: u64 = Nanos::ms(100).0;
@@ -126,6 +111,10 @@ impl System for Programs {
     const CLONES: bool = false;
     const HAS_WALL_CLOCK: bool = true;
 
+    fn system_kind(&self) -> SystemKind {
+        SystemKind::Programs
+    }
+
     fn set_up(&self, plan: Arc<Plan>, _: How, _: Abilities) -> Result<Setup<Self>, SettingsError> {
         let (mut plan, Spec { options, clients, disk, .. }) = (Arc::unwrap_or_clone(plan), &*self.spec);
         let count = std::mem::take(&mut plan.clients).len().max(clients.len()).min(if clients.is_empty() { 0 } else { 100 });
@@ -161,7 +150,7 @@ impl System for Programs {
             plan: Arc::new(plan),
             driver: None,
             cluster_clients: Vec::new(),
-            cannot: CANNOT.into(),
+            cannot: SystemKind::Programs.row().cannot,
             ignored,
         })
     }
@@ -191,6 +180,28 @@ impl System for Programs {
 
     fn totals(judge: &Judge, _: &Clients<Self>) -> Totals {
         judge.history.totals()
+    }
+
+    fn account(&self, plan: &Plan, judge: &Judge, account: &mut Account) {
+        let Options { client: commands, model, .. } = &self.spec.options;
+        account.count(ANSWERS, judge.history.answers());
+        account.count(SIGNS_OF_PROGRESS, judge.signs);
+        account.count("printed terms", judge.leaders.len() as u64);
+        account.excused.extend(judge.unusual_errors.iter().map(|class| (format!("client_error ({class})"), 1)));
+
+        for (at, command) in commands.iter().enumerate() {
+            account.premise(judge.clients.has_worked(at, commands.len()), &format!("the client `{command}` never worked"));
+        }
+        if let Some(model) = model {
+            let otherwise =
+                format!("no answer depends on the state, so the model {model} could refute none; expected some reads");
+            account.premise(judge.history.is_refutable, &otherwise);
+        }
+
+        // A program that offers no service only has to survive.
+        if !commands.is_empty() || !judge.listeners.is_empty() || plan.expect.ends().contains(&Expect::Progresses) {
+            account.demand("progress", judge.signs > 0 || model.is_some());
+        }
     }
 }
 
@@ -249,13 +260,50 @@ impl Operator {
             [None, None] if judge.history.is_empty() && self.programs.spec.options.model.is_some() => {
                 &format!("no program has ever printed an operation, such as {}", super::history::EXAMPLE)
             }
+            [None, None] if !judge.reports_progress && judge.clients.keeps_talking(TALKING_NS, self.healed_ns) => return None,
             [None, None] if judge.expects_progress && judge.progress_ns <= self.healed_ns => "no program has made progress",
             _ => return None,
         };
-        let listeners = Vec::from_iter(judge.listeners.iter().map(ToString::to_string)).join(", ");
-        let listeners = (!listeners.is_empty()).then(|| format!("the nodes have listened on {listeners}"));
-        Some(Vec::from_iter([Some(what), listeners.as_deref(), judge.last_failure.as_deref()].into_iter().flatten()).join("\n  "))
+        Some(what.to_owned())
     }
+
+    /// A client whose command has not worked so far, with the words for that.
+    fn idle_client(&self, judge: &Judge) -> Option<(u8, String)> {
+        let commands = &self.programs.spec.options.client;
+        if !commands.is_empty() && !judge.clients.has_answer {
+            return Some((1, format!("{NO_ANSWER}; expected data from a node, or `squall: progress` of a client")));
+        }
+        let (number, (_, command)) = (1..=self.clients)
+            .zip(commands.iter().enumerate())
+            .find(|(_, (at, _))| !judge.clients.has_worked(*at, commands.len()))?;
+        Some((number, format!("the client `{command}` never worked; expected an `ok`, `squall: progress` or the exit code 0")))
+    }
+
+    /// Returns whether the run may end. A slow client gets more time, and a smoke run fails if that was not enough.
+    fn may_end(&self, cx: &mut Context<'_, Programs>, is_overdue: bool) -> bool {
+        match self.idle_client(cx.judge) {
+            Some((client, what)) if is_overdue && cx.plan.scenario.starts_with(SMOKE) => {
+                cx.fail(IDLE_CLIENT, no_progress(cx.judge, &what, cx.judge.clients.last_failure(client)));
+                true
+            }
+            Some(_) => is_overdue,
+            None => self.served_ns.is_some_and(|at_ns| cx.now_ns() >= at_ns + AFTERWARDS_NS),
+        }
+    }
+}
+
+/// A lack of progress, with all that may explain it.
+fn no_progress(judge: &Judge, what: &str, failure: Option<&LastWords>) -> Box<Violation> {
+    let listeners = match Vec::from_iter(judge.listeners.iter().map(ToString::to_string)).join(", ") {
+        none if none.is_empty() => "no node has listened on any address".to_owned(),
+        local if judge.listeners.iter().all(|it| *it.ip() == Ipv4Addr::LOCALHOST) => {
+            format!("the nodes have listened on {local}, which no other machine reaches; expected {{ip}} or 0.0.0.0")
+        }
+        all => format!("the nodes have listened on {all}"),
+    };
+    let (end, lines) = failure.cloned().unzip();
+    let message = Vec::from_iter([what.to_owned(), listeners].into_iter().chain(end)).join("\n  ");
+    Violation::new(Property::Liveness, message).because(judge.last_lines().into_iter().chain(lines.unwrap_or_default()))
 }
 
 impl Hooks<Programs> for Operator {
@@ -288,7 +336,7 @@ impl Hooks<Programs> for Operator {
                 cx.restart_later(node);
                 false
             }
-            Proposal::End { .. } => self.served_ns.is_some_and(|at_ns| cx.now_ns() >= at_ns + AFTERWARDS_NS),
+            Proposal::End { is_overdue } => self.may_end(cx, is_overdue),
             _ => true,
         }
     }
@@ -303,14 +351,21 @@ impl Hooks<Programs> for Operator {
 
     fn standing(&mut self, cx: &mut Context<'_, Programs>) -> Standing {
         let bound_ns = cx.plan.settle_election_timeouts.saturating_mul(cx.plan.engine.election_timeout.high.0).max(SETTLE_NS_MIN);
+        cx.judge.clients.look(cx.now_ns());
         let (missing, waited_ns) = (self.missing(cx.judge), cx.now_ns() - self.healed_ns);
         self.served_ns = self.served_ns.or(Some(cx.now_ns())).filter(|_| missing.is_none());
         // A client without a timeout waits for ever for a machine that has lost power. That is no fault of the server.
-        if missing.is_some() && waited_ns >= bound_ns / 3 && !std::mem::replace(&mut self.has_fresh_clients, true) {
+        let is_waiting = missing.is_some() || self.idle_client(cx.judge).is_some();
+        if is_waiting && waited_ns >= bound_ns / 3 && !std::mem::replace(&mut self.has_fresh_clients, true) {
             (1..=self.clients).for_each(|number| self.start_client(cx, number));
         }
-        let violation =
-            |what| Violation::new(Property::Liveness, format!("{} after the faults have ended, {what}", Nanos(bound_ns)));
+        let violation = |what| {
+            no_progress(
+                cx.judge,
+                &format!("{} after the faults have ended, {what}", Nanos(bound_ns)),
+                cx.judge.last_failure.as_ref(),
+            )
+        };
         Standing { verdict: missing.map(violation).map_or(Ok(()), Err), unmet: None, is_overdue: waited_ns >= bound_ns }
     }
 }

@@ -6,14 +6,14 @@ use squall_checkers::violation::Property;
 use squall_core::run::record::course::Steering;
 use squall_core::runner::crashpoints::{Part, Walk};
 use squall_core::runner::probes::{Followed, Follower};
-use squall_core::runner::single::{Ran, start};
+use squall_core::runner::single::{Accounted, Ran, start};
 use squall_core::runner::system::{AnySystem, Named, Support};
 use squall_ctl::{shell, terminal};
 use squall_language::extras::ScenarioExtras;
 
 use super::Options;
 use super::commands::{Template, first_disk};
-use super::system::{CANNOT, Programs, Spec};
+use super::system::{Programs, Spec};
 use crate::arena::ArenaKind;
 use crate::plan::Client;
 use crate::run::settings::SettingsError;
@@ -21,6 +21,7 @@ use crate::scenario::error::without_bom;
 use crate::scenario::text::{Text, blanked};
 use crate::scenario::vocabulary::Vocabulary;
 use crate::scenario::{Mark, ScenarioError, Source};
+use crate::system::SystemKind;
 use crate::{How, Plan};
 
 struct Target {
@@ -104,7 +105,7 @@ impl AnySystem for Target {
     fn support(&self) -> Support {
         Support {
             arenas: &[ArenaKind::World],
-            cannot: CANNOT.into(),
+            cannot: SystemKind::Programs.row().cannot,
             has_listed_kinds: false,
             shows_leaders: true,
             surveys_log: false,
@@ -116,18 +117,23 @@ impl AnySystem for Target {
     }
 
     fn properties(&self, _: ArenaKind) -> (Vec<Property>, Vec<Property>) {
-        let of_model = self.spec.options.model.as_ref().map(|_| Property::Linearizability);
-        ([Property::StateMachineSafety, Property::Liveness].into_iter().chain(of_model).collect(), Vec::new())
+        let mut properties = SystemKind::Programs.row().properties;
+        properties.retain(|property| self.spec.options.model.is_some() || *property != Property::Linearizability);
+        (properties, Vec::new())
     }
 
-    fn judge(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Ran, SettingsError> {
+    fn is_of_user(&self) -> bool {
+        true
+    }
+
+    fn judge_with_account(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Accounted, SettingsError> {
         let programs = self.programs();
-        let ran = programs.judge(Arc::clone(&plan), How { apart: false, ..how }, &|ran| {
+        let (ran, account) = programs.judge_with_account(Arc::clone(&plan), How { apart: false, ..how }, &|ran| {
             leave_if_refused(&programs, &plan);
             failed(ran);
         })?;
         leave_if_refused(&programs, &plan);
-        Ok(Ran { own_marks: std::mem::take(&mut programs.notes().marks), ..ran })
+        Ok((Ran { own_marks: std::mem::take(&mut programs.notes().marks), ..ran }, account))
     }
 
     fn follow(

@@ -79,6 +79,11 @@ impl Search<'_> {
         let property = self.best.probe.failure.as_ref().map(|failure| failure.property);
         // A scenario's own promise holds only for its nodes, settings and times. Other ones would break it for another reason.
         let is_promise = property == Some(Property::Expect) || self.best.plan.expect != Expect::Pass;
+        // Most failures need few of their faults, and expensive runs may not get any further than this.
+        if !is_promise {
+            self.halving(2 * self.best.plan.faults.len(), |search, length| search.pass(1, |best| removals::faults(best, length)));
+        }
+
         let reserve = self.budget / 5;
         self.budget -= reserve;
         for tries in if is_promise { &[1][..] } else { &[2, 8, 32, 128] } {

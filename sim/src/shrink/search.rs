@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use squall_checkers::violation::Property;
+use squall_core::runner::cpu::system_calls;
 
 use super::{Edit, edit, times};
 use crate::campaign::in_order::in_order;
@@ -16,6 +17,9 @@ use crate::plan::{Fault, Plan, When};
 use crate::scenario::{Nanos, What};
 use crate::seeds::retry::START_EVENTS;
 use crate::story::chronicle::Chronicle;
+
+/// A system call of a program is no event, but takes about as long as so many.
+const EVENTS_PER_SYSTEM_CALL: u64 = 10;
 
 /// A plan and its failing run.
 #[derive(Clone, Debug)]
@@ -123,11 +127,11 @@ impl Search<'_> {
     fn run(&self, plan: Arc<Plan>, until_ns: u64) -> (u64, Option<Found>) {
         let mut steering = self.best.probe.patience();
         steering.until_ns = steering.until_ns.min(Some(until_ns));
-        let mut cost = START_EVENTS;
+        let (mut cost, calls_before) = (START_EVENTS, system_calls());
         let mut run = |how, steering| self.system.probe(&plan, how, steering).inspect(|probe| cost += probe.course.events);
         let probe = run(self.how, steering)
             .filter(|probe| probe.cause == self.best.probe.cause && probe.course.end_ns <= until_ns)
             .filter(|_| self.control.is_none_or(|how| run(how, Default::default()).is_some_and(|probe| probe.failure.is_none())));
-        (cost, probe.map(|probe| Found { plan, probe }))
+        (cost + (system_calls() - calls_before) * EVENTS_PER_SYSTEM_CALL, probe.map(|probe| Found { plan, probe }))
     }
 }

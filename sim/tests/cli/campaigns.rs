@@ -118,3 +118,15 @@ fn more_runs_than_a_campaign_can_list_are_refused() {
     let said = Folder::new("too-many-runs").squall(&["run", "--seeds", "10000000", "--time-limit", "1s"]);
     assert!(said.code == 2 && said.only_line().contains("expected at most 100000000"), "{said:?}");
 }
+
+#[test]
+fn junit_has_a_case_for_each_scenario() {
+    let folder = Folder::new("junit");
+    folder.write("sound.ron", brief(""));
+    folder.write("a&b.ron", brief("expect: Stalls"));
+    assert_eq!(folder.squall(&["run", "sound.ron", "a&b.ron", "--seed", "1", "--junit", "out.xml"]).code, 11);
+    let xml = folder.read("out.xml");
+    for part in [r#"tests="2" failures="1""#, r#"name="a&amp;b""#, r#"<failure message="liveness""#, "again: squall replay"] {
+        assert!(xml.contains(part), "{part}: {xml}");
+    }
+}

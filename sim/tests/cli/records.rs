@@ -24,7 +24,7 @@ fn a_failure_is_recorded_and_replayed() {
     let failure = failures[0].as_object().unwrap();
     let mut keys: Vec<_> = failure.keys().collect();
     keys.sort_unstable();
-    assert_eq!(keys, ["name", "property", "replay", "seed", "seed_file"]);
+    assert_eq!(keys, ["name", "property", "replay", "seed", "seed_file", "verdict"]);
     assert_eq!((failure["name"].as_str(), failure["property"].as_str()), (Some("doubtful"), Some("expect")));
     assert_eq!(failure["seed_file"].as_str(), Some(file.as_str()));
     assert_eq!(failure["replay"].as_str(), Some(format!("squall replay {file}").as_str()));

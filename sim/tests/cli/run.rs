@@ -48,7 +48,8 @@ fn one_seed_is_one_line_of_json_with_its_hash() {
     assert!(said.out.ends_with("}\n"));
     let json = said.json();
     let object = json.as_object().unwrap();
-    let mut expected: Vec<&str> = TOTALS.iter().copied().chain(["checkers", "results", "failures"]).collect();
+    let mut expected: Vec<&str> =
+        TOTALS.iter().copied().chain(["checkers", "judged", "excused", "results", "failures"]).collect();
     expected.sort_unstable();
     assert_eq!(keys(object), expected);
     for total in TOTALS {

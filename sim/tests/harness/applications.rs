@@ -90,6 +90,14 @@ pub fn main(system: &str) -> ExitCode {
             })
             .main(),
         "app-service" => queue.service(careless).main(),
+        "app-useless" => total.client("Audit", async |_, _| Err(Failure::Invalid("a wrong name".to_owned()))).main(),
+        "app-unwritable" => queue
+            .service(
+                async |raft, it, cx| {
+                    if matches!(it, Command::Count) { careless(raft, it, cx).await } else { Err(Failure::Stopped) }
+                },
+            )
+            .main(),
         "app-total" => total.main(),
         "app-bare" => total.bare_nodes().main(),
         "app-rules" => total.invariant("small", |it| it.total < 9).invariant("other", |it| it.total != 4).main(),

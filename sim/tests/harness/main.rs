@@ -3,11 +3,13 @@
 mod any_protocol;
 mod applications;
 mod drawing;
+mod impossible;
 mod jobs;
 mod maps;
 mod protocols;
 mod raw_node;
 mod systems;
+mod verdicts;
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -106,6 +108,7 @@ fn a_failure_is_recorded_replayed_and_a_regression_test_from_then_on() {
         &package.run(("other", ""), "", 0),
         &["1 passed", "1 ignored", r#"of "Sum" and this target tests "Other""#, r#"`system: "Other"`"#],
     );
+    has(&package.run(("other", ""), "--list --format terse --ignored", 0), &[&format!("{record}: test")]);
     let refused =
         squall_sim::seeds::record::Record::read(&package.0.join(&record)).expect_err("it is not of the key-value store");
     has(&refused.to_string(), &["of the system Sum, expected one of Squall's key-value store"]);
@@ -130,6 +133,7 @@ fn an_open_record_postpones_its_cause_and_no_other() {
     let text = std::fs::read_to_string(&path).expect("a record");
     std::fs::write(&path, text.replace("status: New", "status: Open(\"later\")")).expect("a file");
     has(&package.run(broken, "", 0), &["1 passed; 0 failed; 1 ignored", "brief is skipped, because it fails with the cause"]);
+    has(&package.run(broken, "--list --format terse --ignored", 0), &["brief: test"]);
 
     // With this scenario, the same build fails in another way.
     package.scenario(r#"never: ["read_confirmed_by_round"], operations: (Add: 0, Get: 1),"#);
@@ -407,6 +411,10 @@ fn main() -> ExitCode {
         a_removed_node_of_a_raft_returns_empty,
         a_healthy_quorum_of_a_raft_must_serve_beside_a_lasting_fault,
         mistakes_in_a_raft_are_named,
+        verdicts::each_impossible_demand_fails_or_is_named,
+        verdicts::tests_warn_of_an_unjudged_demand_and_fail_if_they_are_strict,
+        verdicts::a_campaign_without_an_answer_or_with_a_useless_client_is_vacuous,
+        verdicts::the_healing_finishes_an_upgrade,
     ];
     // Two tests mostly wait for a limit. This runner does not read the variable that lets others run meanwhile.
     let mut arguments = Arguments::from_args();

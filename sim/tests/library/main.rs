@@ -13,6 +13,7 @@ mod light_snapshots;
 mod link_faults;
 mod liveness;
 mod panics;
+mod plain_tests;
 mod records;
 mod recoverability;
 mod scenario_bundled;
@@ -25,6 +26,7 @@ mod scenario_plan;
 mod scenario_tables;
 mod scenario_written;
 mod slips;
+mod verdict_tables;
 mod world;
 
 /// The bundled scenarios that have few clients and operations on purpose.

@@ -14,6 +14,8 @@
 //! A run has one thread, and its plan is its only input. It is the same for every system under test. Not here: many runs and panics ([`crate::runner`]). Read
 //! next: [`Run`], then [`clients`], [`faults`], `phases`, [`finish`]. A system sees only `context`.
 
+#[doc(hidden)]
+pub mod account;
 mod alarms;
 pub mod clients;
 #[doc(hidden)]

@@ -7,6 +7,7 @@ use rustix::time::ClockId;
 
 thread_local! {
     static OF_CHILDREN_NS: Cell<u64> = const { Cell::new(0) };
+    static SYSTEM_CALLS: Cell<u64> = const { Cell::new(0) };
 }
 static OF_ALL_CHILDREN_NS: AtomicU64 = AtomicU64::new(0);
 
@@ -14,6 +15,17 @@ static OF_ALL_CHILDREN_NS: AtomicU64 = AtomicU64::new(0);
 pub fn add_child(cpu_ns: u64) {
     OF_CHILDREN_NS.set(OF_CHILDREN_NS.get() + cpu_ns);
     OF_ALL_CHILDREN_NS.fetch_add(cpu_ns, Ordering::Relaxed);
+}
+
+/// Counts a system call of a program that this thread simulates.
+pub fn add_system_call() {
+    SYSTEM_CALLS.set(SYSTEM_CALLS.get() + 1);
+}
+
+/// The number of those calls. Unlike CPU time, it is the same on every machine.
+#[must_use]
+pub fn system_calls() -> u64 {
+    SYSTEM_CALLS.get()
 }
 
 /// CPU time of this thread.

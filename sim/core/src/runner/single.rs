@@ -20,6 +20,7 @@ use super::verdict::{self, Failure, Verdict};
 use crate::arena::{Arena, ArenaKind};
 use crate::plan::Plan;
 use crate::run::Run;
+use crate::run::account::Account;
 use crate::run::finish::{Finished, Outcome};
 pub use crate::run::options::How;
 use crate::run::record::course::{Course, Steering};
@@ -88,6 +89,10 @@ pub struct Ran {
     pub answers: Answers,
 }
 
+/// A judged run with its account, for which that released struct has no field.
+#[doc(hidden)]
+pub type Accounted = (Ran, Account);
+
 impl Ran {
     /// A verdict without evidence.
     fn new(plan: Arc<Plan>, how: How, outcome: Option<Outcome>, failure: Option<(Failure, Cause)>) -> Self {
@@ -142,14 +147,19 @@ pub fn start_in<S: System, A: Arena<S::Process>>(
 /// # Errors
 /// If the engine rejects the plan's settings, or this build does not have the arena.
 pub fn judge<S: System>(plan: Arc<Plan>, subject: &S, how: How) -> Result<Judged, SettingsError> {
-    Ok(judge_telling(plan, subject, how, &|_| ())?.judged)
+    Ok(judge_telling(plan, subject, how, &|_| ())?.0.judged)
 }
 
 /// As [`judge`]. Calls `failed` for a failure, before the second run begins that writes the evidence.
 #[inline(never)]
 #[doc(hidden)]
-pub fn judge_telling<S: System>(plan: Arc<Plan>, subject: &S, how: How, failed: &dyn Fn(&Ran)) -> Result<Ran, SettingsError> {
-    let Attempt { came_to, tried, cpu_ns_apart, moments, .. } = attempt(&plan, subject, how, None, Box::new(()))?;
+pub fn judge_telling<S: System>(
+    plan: Arc<Plan>,
+    subject: &S,
+    how: How,
+    failed: &dyn Fn(&Ran),
+) -> Result<Accounted, SettingsError> {
+    let Attempt { came_to, tried, account, cpu_ns_apart, moments, .. } = attempt(&plan, subject, how, None, Box::new(()))?;
     let (hangs, (failure, wrong_at_ns)) = (matches!(came_to, CameTo::Nothing), came_to.failure(&plan, moments));
     let mut ran = Ran { tried, ..Ran::new(plan, how, came_to.outcome(), failure) };
     ran.judged.cpu_ns_apart = cpu_ns_apart;
@@ -164,7 +174,7 @@ pub fn judge_telling<S: System>(plan: Arc<Plan>, subject: &S, how: How, failed: 
     if !is_repeatable {
         compare(&mut ran, subject, how)?;
     }
-    Ok(ran)
+    Ok((ran, account))
 }
 
 /// Runs a plan for an observer and returns the observer. `None` if the run never ended. Nothing is judged.
@@ -225,6 +235,7 @@ struct Attempt {
     /// `None` if the run's thread did not return it.
     observer: Option<Box<dyn Any + Send>>,
     tried: Tried,
+    account: Account,
     cpu_ns_apart: u64,
     moments: Moments,
     /// Only a run with steering has one.
@@ -237,6 +248,7 @@ impl Attempt {
             came_to,
             observer: None,
             tried: Tried::new(),
+            account: Account::default(),
             cpu_ns_apart: 0,
             moments: Moments::default(),
             course: Course::default(),
@@ -390,9 +402,9 @@ impl<S: System> Attempting<'_, S> {
             }
             let excluded = plan.never.iter().map(|mark| (run.excluded_at_ns(*mark), *mark)).collect();
             let tried = run.tried().clone();
-            let Finished { outcome, cause, wrong_at_ns } = run.finish_with_cause(&mut *observer);
+            let Finished { outcome, cause, wrong_at_ns, account } = run.finish_with_cause(&mut *observer);
             let moments = Moments { wrong_at_ns, excluded };
-            Ok::<_, SettingsError>(Attempt { tried, moments, ..Attempt::new(CameTo::Outcome(Box::new(outcome), cause)) })
+            Ok::<_, SettingsError>(Attempt { tried, account, moments, ..Attempt::new(CameTo::Outcome(Box::new(outcome), cause)) })
         }));
         let attempt = caught.unwrap_or_else(|_| Ok(Attempt::new(CameTo::Panic(Panic::take()))))?;
         Ok(Attempt { observer: Some(observer), course, ..attempt })

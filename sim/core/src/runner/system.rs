@@ -8,7 +8,7 @@ use squall_checkers::violation::Property;
 
 use super::crashpoints::{Part, Walk, walk};
 use super::probes::{Followed, Follower};
-use super::single::{How, Ran, follow, judge_telling};
+use super::single::{Accounted, How, Ran, follow, judge_telling};
 use crate::arena::ArenaKind;
 use crate::extras::ScenarioExtras;
 use crate::plan::{Client, Plan};
@@ -75,6 +75,11 @@ pub trait AnySystem: Sync {
         false
     }
 
+    /// Returns whether it has a user's code, whose values the simulator knows only as text.
+    fn is_of_user(&self) -> bool {
+        false
+    }
+
     /// Returns whether its nodes are executables.
     fn has_programs(&self) -> bool {
         false
@@ -86,7 +91,12 @@ pub trait AnySystem: Sync {
     }
 
     /// Runs a plan and judges it. It may call `failed` for a failure whose evidence is still being written.
-    fn judge(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Ran, SettingsError>;
+    fn judge_with_account(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Accounted, SettingsError>;
+
+    /// The same without the account.
+    fn judge(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Ran, SettingsError> {
+        Ok(self.judge_with_account(plan, how, failed)?.0)
+    }
 
     /// Runs a plan once for an observer. Only a run with steering keeps its course.
     fn follow(
@@ -122,7 +132,7 @@ impl dyn AnySystem + '_ {
 }
 
 impl<S: System + Sync> AnySystem for S {
-    fn judge(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Ran, SettingsError> {
+    fn judge_with_account(&self, plan: Arc<Plan>, how: How, failed: &dyn Fn(&Ran)) -> Result<Accounted, SettingsError> {
         judge_telling(plan, self, how, failed)
     }
 

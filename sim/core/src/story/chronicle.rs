@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use squall_checkers::printable::cut;
-use squall_raft::process::Label as _;
+use squall_raft::process::{DiskOp, Label as _};
 
 use super::losses::Issued;
 use crate::disk::PowerLoss;
@@ -33,6 +33,9 @@ const TEXT_MAX: usize = 240;
 
 /// The same for a line of a state.
 const STATE_MAX: usize = 2_000;
+
+/// A shorter id could be a part of any other number.
+const DRAWN_ID_MIN: u64 = 1_000_000;
 
 /// A message is late after so many times the longest usual latency.
 const LATE_FACTOR: u64 = 3;
@@ -112,6 +115,8 @@ pub struct Chronicle {
     /// The changes of roles and logs among those, each with its node.
     pub before: Vec<(u64, Kind)>,
     pub probe: Probe,
+    /// True if the run has tested a user's code.
+    pub(super) is_of_user: bool,
 }
 
 impl Chronicle {
@@ -167,8 +172,16 @@ impl Chronicle {
             Entry { cause, ..entry }
         };
         let mut entries = Vec::from_iter(all.into_iter().enumerate().map(linked));
+        if system.has_programs() {
+            // The node after the last one only hosts the clients.
+            let client = format!("n{} client ", plan.nodes + 1);
+            entries
+                .iter_mut()
+                .filter(|entry| entry.text.starts_with(&client))
+                .for_each(|entry| entry.text.replace_range(..client.len(), "c"));
+        }
         mark_late_messages(&mut entries, LATE_FACTOR * plan.network.latency.high.0);
-        Some(Self { entries, skipped, before, probe })
+        Some(Self { entries, skipped, before, probe, is_of_user: system.is_of_user() })
     }
 }
 
@@ -214,6 +227,8 @@ pub struct Chronicler {
     /// By node: the changes that a power loss may undo.
     issued: BTreeMap<u64, Issued>,
     states: BTreeMap<u64, String>,
+    /// By the drawn id of a member: its last machine.
+    machines: BTreeMap<u64, u64>,
     /// The entries of the present step.
     in_step: usize,
 }
@@ -231,9 +246,14 @@ impl Chronicler {
         if files.is_empty() { files } else { format!("; this hits {files}") }
     }
 
+    /// Calls each member by its machine, so that a node has one name.
+    fn with_machines(&self, text: String) -> String {
+        self.machines.iter().fold(text, |text, (id, machine)| text.replace(&id.to_string(), &machine.to_string()))
+    }
+
     fn add_logs(&mut self) {
         for (Origin { node, at_ns }, line) in logs::take().into_iter().filter(|(origin, _)| origin.at_ns <= self.until_ns) {
-            let entry = Entry::new(at_ns, node, Kind::Observed(Gist::Rare), &line);
+            let entry = Entry::new(at_ns, node, Kind::Observed(Gist::Printed), &line);
             self.events.push_back((entry, self.inputs.get(&node).copied()));
         }
     }
@@ -272,6 +292,9 @@ impl<P: Described> Observer<P> for Chronicler {
             | WorldEvent::ReplyDropped { sent, .. } => (Kind::Client, Some(sent)),
             WorldEvent::DiskStarted { op, what, .. } => {
                 self.issued.entry(node).or_default().began(number, what);
+                if let DiskOp::Write { bytes, .. } | DiskOp::WriteSync { bytes, .. } = what {
+                    text.extend(super::excerpt(bytes).map(|content| format!(": {content}")));
+                }
                 self.disk_ops.insert((node, op.seq), number);
                 (Kind::Disk, input)
             }
@@ -290,6 +313,12 @@ impl<P: Described> Observer<P> for Chronicler {
             WorldEvent::DiskTouched { .. } | WorldEvent::DiskFaulted { .. } => (Kind::Fault, None),
             _ => (Kind::Condition, None),
         };
+        match event {
+            WorldEvent::Observed { observation, .. } if P::member(observation).is_some() => {
+                self.machines.extend(P::member(observation).filter(|id| id.0 >= DRAWN_ID_MIN).map(|id| (id.0, node)));
+            }
+            _ => text = self.with_machines(text),
+        }
         if let (Kind::Received { .. } | Kind::Dropped, Some(receiver)) = (kind, other) {
             node = receiver;
         }
@@ -302,7 +331,7 @@ impl<P: Described> Observer<P> for Chronicler {
             && let Some((Entry { node, kind, .. }, _)) = self.events.pop_front()
         {
             self.skipped += 1;
-            let lasts = matches!(kind, Kind::Observed(gist) if !matches!(gist, Gist::Rare | Gist::Routine | Gist::Committed(_) | Gist::Applied(_)));
+            let lasts = matches!(kind, Kind::Observed(gist) if !matches!(gist, Gist::Rare | Gist::Printed | Gist::Routine | Gist::Committed(_) | Gist::Applied(_)));
             self.before.extend((lasts || kind == Kind::Stopped).then_some((node, kind)));
         }
     }

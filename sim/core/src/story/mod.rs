@@ -2,10 +2,12 @@
 //!
 //! It begins at the events that the check has named, and follows their causes. Of the other events it takes only those that
 //! can have had an influence on them. Faults and rare events weigh most, and each repetition weighs less.
+//! In a user's system, the events with a value that the failure names weigh more than those.
 //! Read next: [`chronicle`], which has all events.
 
 pub mod chronicle;
 mod losses;
+mod values;
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +16,7 @@ use squall_checkers::violation::Property;
 use squall_raft::observation::RoleKind;
 
 use self::chronicle::{Chronicle, Entry, Kind};
+pub use self::values::excerpt;
 use crate::run::text::Seconds;
 use crate::system::Gist;
 
@@ -26,6 +29,13 @@ const WORTH: u32 = 25;
 
 /// The weight of a lost write, and of a late message with an effect.
 const MISHAP: u32 = 96;
+
+/// The weight of an event with a blamed value that no other event has. It falls by one for every second further event.
+const BLAMED: u32 = 116;
+
+/// The weight of a line that a node prints soon before or after it handles such a value.
+const BESIDE_BLAMED: u32 = 94;
+const BESIDE_NS: u64 = 200_000_000;
 
 impl Chronicle {
     /// The place of the entry at which the run has failed.
@@ -44,6 +54,8 @@ impl Chronicle {
         let all_count = self.probe.evidence.is_empty() || failure.is_some_and(|it| it.property == Property::Liveness);
         let (mut weights, mut passed_on) = (vec![0; end + 1], vec![0; end + 1]);
         let (effects, mut has_changed_node) = (self.first_effects(), vec![false; end + 1]);
+        let of_application = [Property::StateMachineSafety, Property::Linearizability, Property::Panic];
+        let blames_application = !effects.is_empty() && failure.is_some_and(|it| of_application.contains(&it.property));
         // By node: its last entry that has an influence on a named event.
         let (mut reach, mut repeats) = (BTreeMap::new(), BTreeMap::new());
         for (at, entry) in self.entries[..=end].iter().enumerate().rev() {
@@ -71,17 +83,54 @@ impl Chronicle {
             // The arrival of a message says all that its sending does, and so does the end of a disk operation.
             let is_implied = !is_named && matches!(entry.kind, Kind::Sent { .. } | Kind::Disk);
             weights[at] = if is_implied { own } else { own.max(chained) } + u32::from(at == end);
+            if blames_application && !is_named && is_of_engine(entry, is_effect) {
+                weights[at] = 0;
+            }
             if let Some(cause) = entry.cause {
                 has_changed_node[cause] |= matches!(entry.kind, Kind::Observed(_) | Kind::Disk | Kind::Client | Kind::Stopped);
                 let step = if entry.kind == Kind::DiskDone { 30 } else { 10 };
                 passed_on[cause] = passed_on[cause].max(chained.saturating_sub(step)).max(own.saturating_sub(28));
             }
         }
+        if self.is_of_user && failure.is_some_and(|it| it.property != Property::Liveness) {
+            self.follow_values(message, &mut weights);
+        }
+
         let mut places = Vec::from_iter(0..=end);
         places.sort_by_key(|at| Reverse((weights[*at], *at)));
-        places.truncate(places.partition_point(|at| weights[*at] >= WORTH).clamp(LENGTH_MIN, LENGTH_MAX));
+        places.truncate(
+            places.partition_point(|at| weights[*at] >= WORTH).clamp(if blames_application { 1 } else { LENGTH_MIN }, LENGTH_MAX),
+        );
         places.sort_unstable();
         places
+    }
+
+    /// Raises the events around the blamed values, and lowers other operations and the faults before the first of them.
+    fn follow_values(&self, message: &str, weights: &mut [u32]) {
+        let (entries, effects) = (&self.entries[..weights.len()], self.first_effects());
+        // The engine's indexes look like values. Requests and routine reports only repeat the operations.
+        let is_meant = |at: usize| match effects.is_empty() {
+            true => !matches!(entries[at].kind, Kind::Observed(Gist::Routine) | Kind::Asked),
+            false => !is_of_engine(&entries[at], effects.contains(&at)),
+        };
+        let mentions = values::mentions(entries, message, &is_meant);
+        let Some(first) = mentions.keys().next().copied() else { return };
+
+        let mut shapes = BTreeSet::new();
+        for (at, entry) in entries.iter().enumerate().rev() {
+            let is_near =
+                |other: &usize| entries[*other].node == entry.node && entries[*other].at_ns.abs_diff(entry.at_ns) <= BESIDE_NS;
+            let shape = || (entry.node, String::from_iter(entry.text.chars().filter(char::is_ascii_alphabetic)));
+            weights[at] = match (mentions.get(&at), entry.kind) {
+                (Some(count), _) => weights[at].max(BLAMED - u32::try_from(count / 2).unwrap_or(0)),
+                (None, Kind::Observed(Gist::Printed)) if mentions.keys().any(is_near) && shapes.insert(shape()) => {
+                    weights[at].max(BESIDE_BLAMED)
+                }
+                (None, Kind::Fault | Kind::Stopped | Kind::Started) if at < first => weights[at] * 2 / 3,
+                (None, Kind::Operation | Kind::Observed(Gist::Applied(_))) if weights[at] < MISHAP => weights[at] * 2 / 3,
+                _ => weights[at],
+            };
+        }
     }
 
     /// The places at which a user's commands take effect. Other members repeat them later.
@@ -106,6 +155,17 @@ impl Chronicle {
     }
 }
 
+/// Returns whether an event is a step of the engine that a user's state machine cannot notice.
+const fn is_of_engine(entry: &Entry, is_first_effect: bool) -> bool {
+    match entry.kind {
+        Kind::Observed(Gist::Applied(_)) => !is_first_effect,
+        Kind::Observed(gist) => {
+            !matches!(gist, Gist::Printed | Gist::Role(RoleKind::Leader, 2..) | Gist::Replaced(..) | Gist::Recovered(1.., _))
+        }
+        kind => !matches!(kind, Kind::Fault | Kind::Operation | Kind::Stopped),
+    }
+}
+
 /// The weight of an entry by itself. `numbers` are those in the message of the failure.
 fn weight(entry: &Entry, is_first_effect: bool, numbers: &[u64]) -> u32 {
     match entry.kind {
@@ -124,7 +184,7 @@ fn weight(entry: &Entry, is_first_effect: bool, numbers: &[u64]) -> u32 {
         Kind::Received { is_copy: true } => 70,
         Kind::Sent { fate, .. } if fate.lost || fate.reordered => 64,
         Kind::Observed(Gist::Appended(_, index) | Gist::Committed(index)) if numbers.contains(&index) => 62,
-        Kind::Observed(Gist::Rare | Gist::Purged(_)) => 60,
+        Kind::Observed(Gist::Rare | Gist::Printed | Gist::Purged(_)) => 60,
         Kind::Observed(Gist::Role(..)) => 48,
         Kind::Observed(Gist::Term(_) | Gist::Appended(..) | Gist::Committed(_)) => 36,
         Kind::Dropped | Kind::Received { .. } => 28,

@@ -96,6 +96,8 @@ pub enum Gist {
     Committed(u64),
     /// The node has carried out a user's command with this index.
     Applied(u64),
+    /// A user's code has printed or reported something.
+    Printed,
     /// Anything else that is rare.
     Rare,
     /// Anything else that happens all the time.
@@ -119,6 +121,11 @@ pub trait Described: Process {
 
     /// The meaning of an observation.
     fn gist(observation: &Self::Observation) -> Gist;
+
+    /// The id by which other nodes know the one that reports this, if that is not its number.
+    fn member(observation: &Self::Observation) -> Option<NodeId> {
+        None
+    }
 
     /// The size of a message on a link with a limited rate.
     fn payload_bytes(message: &Self::Message) -> u64;

@@ -12,6 +12,7 @@ mod cause;
 mod check;
 mod described;
 mod hooks;
+pub(crate) mod kind;
 mod survey;
 mod template;
 
@@ -28,10 +29,12 @@ pub(crate) use self::check::checks;
 pub use self::check::{At, Check};
 pub use self::described::{Described, Gist, Meaning, Question, Reported, View, Waits};
 pub use self::hooks::{Hooks, Notice, Proposal, Standing};
+pub use self::kind::{KindRow, SystemKind};
 pub use self::survey::{Facts, Survey};
 pub use self::template::Template;
 use crate::arena::{Arena, ArenaKind, DriverLimits, Watch};
 use crate::plan::Plan;
+use crate::run::account::Account;
 use crate::run::clients::Totals;
 pub use crate::run::clients::all::Clients;
 pub use crate::run::context::Context;
@@ -138,6 +141,9 @@ pub trait System: Clone + Send + 'static {
     /// True if the system empties a wiped disk itself, at a time that it chooses.
     const EMPTIES_DISKS: bool = false;
 
+    /// Its row in the table of demands, checks and faults.
+    fn system_kind(&self) -> SystemKind;
+
     /// A copy for one run. It shares no state with other runs.
     #[must_use]
     fn for_run(&self, plan: &Plan) -> Self {
@@ -181,6 +187,9 @@ pub trait System: Clone + Send + 'static {
     fn totals(judge: &Self::Judge, clients: &Clients<Self>) -> Totals {
         *clients.totals()
     }
+
+    /// Adds to the account of a run what only this system knows.
+    fn account(&self, plan: &Plan, judge: &Self::Judge, account: &mut Account) {}
 
     /// Collects facts for a walk over crash points.
     fn survey(plan: &Plan) -> Survey<Self::Process> {

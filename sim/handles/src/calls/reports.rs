@@ -141,6 +141,11 @@ impl Invocation {
         self.method.row().promise
     }
 
+    /// Returns whether it is a command that must reach the leader, whichever member that is.
+    pub fn needs_any_leader(&self) -> bool {
+        self.promise() == Promise::Command && self.term.is_none() && (self.link.is_none() || self.is_standard)
+    }
+
     pub fn relies_on_lease(&self) -> bool {
         self.method == Method::ReadLease || self.reading == Reading::Lease
     }

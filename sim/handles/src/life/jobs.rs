@@ -61,7 +61,7 @@ impl Life {
             Stage::Recovering(recovery) => self.recover(cx, recovery),
             stage => self.stage = stage,
         }
-        if !self.site.is_upgraded && self.site.with(|slot| slot.place.is_wanted() && slot.version == OLD).is_empty() {
+        if !self.site.is_upgraded && self.old_machine().is_none() {
             self.site.is_upgraded = true;
         }
         if !self.waiting.front().is_some_and(|job| self.may_begin(cx, job)) {
@@ -74,6 +74,23 @@ impl Life {
         self.machines.iter_mut().for_each(|machine| machine.slips.forget_backups());
         let has_begun = self.begin_job(cx, job);
         cx.tried(fault, has_begun);
+    }
+
+    /// A machine that should serve, and has the old program.
+    pub(super) fn old_machine(&self) -> Option<u64> {
+        self.site.with(|slot| slot.place.is_wanted() && slot.version == OLD).first().copied()
+    }
+
+    /// After the healing, restarts one old member after the other with the new program. Otherwise newer commands would be
+    /// refused for ever.
+    pub(super) fn finish_upgrade(&mut self, cx: &mut Cx<'_>) {
+        if cx.is_in_safety_phase() || !self.begins_old() {
+            return;
+        }
+        let upgrade = (0..).zip(&cx.plan.faults).find(|(_, fault)| matches!(fault.what, What::Upgrade(_)));
+        if let (Some(machine), Some((fault, _))) = (self.old_machine().filter(|_| self.is_whole(cx)), upgrade) {
+            self.stop_for(cx, Job { fault, machines: vec![machine], places: Vec::new(), asked: None });
+        }
     }
 
     fn is_fit(&self, cx: &Cx<'_>, machine: u64) -> bool {
@@ -163,12 +180,16 @@ impl Life {
                 _ => {}
             }
         }
+        self.stop_for(cx, job);
+        true
+    }
+
+    fn stop_for(&mut self, cx: &mut Cx<'_>, job: Job) {
         for &machine in &job.machines {
             self.machine_mut(machine).held_until_ns = Some(u64::MAX);
             self.shut_down(cx, machine);
         }
         self.stage = Stage::Stopping(job, cx.now_ns());
-        true
     }
 
     pub(super) fn shut_down(&mut self, cx: &mut Cx<'_>, machine: u64) {

@@ -149,7 +149,8 @@ impl HandleHooks {
 
     /// The operator's demand that a healed deployment does not meet, if there is one.
     pub(super) fn life_unmet(&self, cx: &Cx<'_>) -> Option<String> {
-        self.life.unfinished(cx).filter(|_| cx.node_ids().all(|node| cx.is_well(self, node)))
+        let old = || self.life.old_machine().map(|machine| format!("the upgrade has not reached node {machine}"));
+        self.life.unfinished(cx).or_else(old).filter(|_| cx.node_ids().all(|node| cx.is_well(self, node)))
     }
 
     fn start_due(&mut self, cx: &mut Cx<'_>) {
@@ -192,6 +193,15 @@ impl Life {
         self.site.slot(machine).place.is_wanted()
     }
 
+    /// Returns whether the operator leaves the cluster in service: no restore is in flight, and no member has an outdated address.
+    pub fn is_at_rest(&self, cx: &Cx<'_>) -> bool {
+        let has_moved = |machine: u64| {
+            let logged = cx.judge.life.members().zip(id_of(cx, machine)).and_then(|(members, id)| members.address(id));
+            logged.is_some_and(|address| !self.site.is_at(machine, address))
+        };
+        !matches!(self.stage, Stage::Recovering(_)) && !self.site.is_wrong && !self.site.all().any(has_moved)
+    }
+
     /// True if the machines begin with the old version of the program.
     pub const fn begins_old(&self) -> bool {
         self.site.settings.begins_old
@@ -229,6 +239,7 @@ impl Life {
         self.end_surges(cx);
         self.remove_orphans(cx);
         self.work(cx);
+        self.finish_upgrade(cx);
         self.change_members(cx);
         self.site.publish(cx.now_ns());
         self.direct_clients(cx);

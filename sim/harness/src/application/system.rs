@@ -26,7 +26,7 @@ use crate::run::record::course::Steering;
 use crate::run::settings::SettingsError;
 use crate::runner::crashpoints::{Part, Walk};
 use crate::runner::probes::{Followed, Follower};
-use crate::runner::single::{How, Ran};
+use crate::runner::single::{Accounted, How, Ran};
 use crate::runner::system::{AnySystem, Named};
 use crate::runner::verdict::Failure;
 use crate::scenario::{Invalid, Path, ScenarioError, Source};
@@ -105,9 +105,9 @@ impl OwnSystem {
         self.note.call_once(|| drop(writeln!(io::stderr(), "note: `tend` of {} {what}", self.app.name)));
     }
 
-    fn judge_once(&self, plan: &Arc<Plan>, how: How) -> Result<Ran, SettingsError> {
+    fn judge_once(&self, plan: &Arc<Plan>, how: How) -> Result<Accounted, SettingsError> {
         let trial = Trial::new(&self.app);
-        let mut ran = match nodes::has_handles(plan) {
+        let (mut ran, account) = match nodes::has_handles(plan) {
             true => trial.guard.judge(Arc::clone(plan), handles(&trial, plan), how)?,
             false => trial.guard.judge(Arc::clone(plan), Bare::new(&trial), how)?,
         };
@@ -140,7 +140,7 @@ impl OwnSystem {
             system_of(&thorough, plan).follow(plan, how, None, ().into())?;
             add_difference(ran.judged.failure.as_mut(), &thorough);
         }
-        Ok(ran)
+        Ok((ran, account))
     }
 }
 
@@ -206,19 +206,23 @@ impl AnySystem for OwnSystem {
         true
     }
 
-    fn judge(&self, plan: Arc<Plan>, how: How, _: &dyn Fn(&Ran)) -> Result<Ran, SettingsError> {
+    fn is_of_user(&self) -> bool {
+        true
+    }
+
+    fn judge_with_account(&self, plan: Arc<Plan>, how: How, _: &dyn Fn(&Ran)) -> Result<Accounted, SettingsError> {
         let ((plan, how), app) = (self.in_arena(&plan, how), &self.app);
-        let mut ran = self.judge_once(&plan, how)?;
+        let (mut ran, account) = self.judge_once(&plan, how)?;
         // The review has judged the state machine alone.
         let is_explained = ran.cause.as_ref().is_some_and(Review::has_found);
         let Some(failure) =
             ran.judged.failure.as_mut().filter(|it| self.has_async_code(&plan) && !is_explained && has_escaped(it))
         else {
-            return Ok(ran);
+            return Ok((ran, account));
         };
         let Some(bare) = nodes::without_handles(&plan, app) else {
             failure.message = format!("{}; `tend`, tasks and clients must {USE_THE_ENV}", failure.message);
-            return Ok(ran);
+            return Ok((ran, account));
         };
         // Such a `tend` is correct in production.
         self.note(&format!("cannot be simulated or repeated, so some runs continue without it; {USE_THE_ENV}"));

@@ -28,6 +28,7 @@ use crate::disk::DiskFault;
 use crate::guard::Guard;
 use crate::plan::Plan;
 use crate::run::Options;
+use crate::run::account::Account;
 use crate::run::clients::all::Clients;
 use crate::run::context::Context;
 use crate::run::faults::actions::Action;
@@ -36,22 +37,10 @@ use crate::run::options::How;
 use crate::run::settings::{self, SettingsError};
 use crate::run::sight::Sight;
 use crate::scenario::{Event, Mark, Nanos, What};
-use crate::system::{Abilities, At, Hooks, Judging, Notice, Proposal, Setup, Standing, System, WrongAnswer, words_of};
+use crate::system::{
+    Abilities, At, Hooks, Judging, Notice, Proposal, Setup, Standing, System, SystemKind, WrongAnswer, words_of,
+};
 use crate::world::{Observer, WorldEvent};
-
-/// The faults that no protocol meets. They need our engine's files, or damage that a journal cannot survive.
-const NEVER: [Capability; 7] = [
-    Capability::LyingFsync,
-    Capability::BitRot,
-    Capability::RotAt,
-    Capability::Misdirection,
-    Capability::Wipe,
-    Capability::Slip,
-    Capability::Deployment,
-];
-
-/// The faults that only a Raft meets.
-const OF_RAFT: [Capability; 4] = [Capability::Campaign, Capability::HandOver, Capability::Members, Capability::Snapshot];
 
 /// A protocol, for the runs of one seed.
 #[derive(Clone)]
@@ -77,8 +66,7 @@ impl OwnProtocol {
     pub(crate) fn cannot(&self) -> Vec<Capability> {
         let Claims { is_raft, rejoins, kinds, cannot, .. } = self.claims;
         let of_kinds: &[_] = if is_raft || !kinds.is_empty() { &[] } else { &[Capability::MessageKinds] };
-        [&NEVER[..], of_kinds, if is_raft { &[] } else { &OF_RAFT }, if rejoins { &[] } else { &[Capability::Renewal] }, cannot]
-            .concat()
+        [&self.system_kind().row().cannot[..], of_kinds, if rejoins { &[] } else { &[Capability::Renewal] }, cannot].concat()
     }
 }
 
@@ -152,6 +140,10 @@ impl System for OwnProtocol {
 
     const EMPTIES_DISKS: bool = true;
 
+    fn system_kind(&self) -> SystemKind {
+        if self.claims.is_raft { SystemKind::Raft } else { SystemKind::Protocol }
+    }
+
     fn set_up(&self, plan: Arc<Plan>, _: How, _: Abilities) -> Result<Setup<Self>, SettingsError> {
         let (mut plan, cannot) = (Arc::unwrap_or_clone(plan), self.cannot());
         let mut ignored = leave_out_conditions(&mut plan, &cannot);
@@ -208,6 +200,13 @@ impl System for OwnProtocol {
                 model::judge(&**own, &self.guard, calls, &reads)
             }
             Answers::Any => None,
+        }
+    }
+
+    fn account(&self, _: &Plan, _: &Judge, account: &mut Account) {
+        let Rules { answers, checks, eventually, .. } = &*self.rules;
+        if matches!(answers, Answers::Any) && checks.is_empty() && eventually.is_empty() {
+            account.judged.remove("answers");
         }
     }
 

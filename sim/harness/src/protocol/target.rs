@@ -21,12 +21,13 @@ use crate::run::record::course::Steering;
 use crate::run::settings::SettingsError;
 use crate::runner::crashpoints::{Part, Walk};
 use crate::runner::probes::{Followed, Follower};
-use crate::runner::single::{How, Ran};
+use crate::runner::single::{Accounted, How, Ran};
 use crate::runner::system::{AnySystem, Named, Support};
 use crate::scenario::error::suggest;
 use crate::scenario::text::{Text, blanked};
 use crate::scenario::vocabulary::Vocabulary;
 use crate::scenario::{Event, Invalid, MessageKind, Path, ScenarioError, Source};
+use crate::system::System as _;
 
 /// A protocol as the second argument of [`judge`](crate::runner::single::judge), for programs that run single plans.
 #[must_use]
@@ -119,15 +120,17 @@ impl AnySystem for Guarded {
     }
 
     fn properties(&self, _: ArenaKind) -> (Vec<Property>, Vec<Property>) {
-        use Property::{AcknowledgedDurable, ElectionSafety, LeaderAppendOnly, LeaderCompleteness, LogMatching, Monotone};
-        let of_raft = [ElectionSafety, LeaderAppendOnly, LogMatching, LeaderCompleteness, Monotone, AcknowledgedDurable];
-        let of_all = [Property::StateMachineSafety, Property::Recoverability, Property::Linearizability, Property::Liveness];
+        let mut properties = self.protocol.system_kind().row().properties;
         let has_model = !matches!(self.protocol.rules.answers, Answers::Any);
-        let of_all = of_all.into_iter().filter(|property| has_model || *property != Property::Linearizability);
-        (of_raft.into_iter().filter(|_| self.protocol.claims.is_raft).chain(of_all).collect(), Vec::new())
+        properties.retain(|property| has_model || *property != Property::Linearizability);
+        (properties, Vec::new())
     }
 
-    fn judge(&self, plan: Arc<Plan>, how: How, _: &dyn Fn(&Ran)) -> Result<Ran, SettingsError> {
+    fn is_of_user(&self) -> bool {
+        true
+    }
+
+    fn judge_with_account(&self, plan: Arc<Plan>, how: How, _: &dyn Fn(&Ran)) -> Result<Accounted, SettingsError> {
         let protocol = self.protocol.anew();
         Arc::clone(&protocol.guard).judge(plan, protocol, how)
     }

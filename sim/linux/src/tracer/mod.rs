@@ -88,6 +88,7 @@ impl Guest {
 
     /// Lets a thread run to its next stop. Without a result, Linux carries out its call.
     pub fn resume(&mut self, thread: usize, result: Option<i64>) -> Result<Stop, Exit> {
+        squall_core::runner::cpu::add_system_call();
         let Thread { id, mut registers, .. } = *self.thread(thread);
         if let Some(result) = result {
             registers.rax = result as u64;

@@ -27,6 +27,7 @@ use crate::cli::progress::Progress;
 use crate::cli::run::wall;
 use crate::cli::witness::Witness;
 use crate::cli::{INTERRUPTED, PANIC, Refused, USAGE, shown};
+use crate::run::account::Account;
 use crate::seeds::record::Status;
 use crate::seeds::replay;
 
@@ -133,6 +134,10 @@ impl Explorer {
         self.close();
         let refused = if let Ended::Done(Err(why)) = ended { Some(why) } else { None };
         self.end(arguments, stopped, refused)
+    }
+
+    pub fn has_failures(&self) -> bool {
+        self.lock().failed > 0
     }
 
     /// Runs generation after generation.
@@ -262,6 +267,13 @@ impl Listener for Explorer {
 
     fn run_failed(&self, job: &Job, ran: &Ran) {
         self.failures.expect(job, ran, &self.command(job));
+    }
+
+    fn accounted(&self, job: &Job, account: &Account) {
+        let mut parts = self.lock();
+        if !parts.is_closed {
+            parts.state.accounts.entry(self.scenarios.named[job.scenario].name.clone()).or_default().add(account);
+        }
     }
 
     fn run_ended(&self, job: &Job, ran: &Ran) {

@@ -16,8 +16,10 @@ use squall_raft::hash_encoding::Sink as _;
 pub(super) use self::arguments::Hunt;
 use self::explore::Explorer;
 use self::state::{HuntState, StateFile};
+use self::summary::HuntSummary;
 use super::loaded::Scenarios;
-use super::{Refused, run};
+use super::smoke::smoke_run;
+use super::{Refused, output, run};
 use crate::arena::ArenaKind;
 use crate::arena::kind::Arenas;
 use crate::campaign::exploration::{Exploration, Explored};
@@ -48,9 +50,19 @@ pub(super) fn hunt(arguments: &Hunt) -> Result<u8, Refused> {
     let exploration = &state.exploration;
     let (base_seed, runs, count) = (exploration.base_seed, exploration.runs(), exploration.scenarios.len());
     let before = if runs == 0 { String::new() } else { format!(", after {}", counted(runs, "earlier run")) };
+    let smoke = smoke_run(&scenarios, base_seed)?;
+    if let Some(failure) = smoke.as_ref().filter(|failure| failure.is_of_set_up) {
+        if arguments.json {
+            output::json(&HuntSummary::new(&state).with_smoke_failure(failure))?;
+        }
+        return Ok(failure.tell());
+    }
+
     let explorer = Explorer::new(scenarios, state, arguments)?;
     eprintln!("base seed {base_seed}: a hunt in {}{before}", counted(count, "scenario"));
-    Ok(explorer.run(arguments))
+    let code = explorer.run(arguments);
+    // A bug of the smoke run may be a known one, and else the hunt may have missed it.
+    Ok(smoke.filter(|_| code == 0 && !explorer.has_failures()).map_or(code, |failure| failure.tell()))
 }
 
 /// Loads the scenarios, for running them and for deciding about them.

@@ -15,6 +15,7 @@ use crate::arena::kind::Arenas;
 use crate::campaign::exploration::{Exploration, Explored};
 use crate::campaign::pairs::Pairs;
 use crate::cli::output::PanicJson;
+use crate::run::account::Account;
 use crate::scenario::error::{parse_own, read_file};
 use crate::scenario::{Invalid, Path as FieldPath, ScenarioError};
 use crate::seeds::FINGERPRINT;
@@ -42,6 +43,9 @@ pub(super) struct HuntState {
     /// By the name of a scenario: its runs in which no progress was demanded, though it does not expect that.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub unavailable: BTreeMap<String, u64>,
+    /// By the name of a scenario.
+    #[serde(default)]
+    pub accounts: BTreeMap<String, Account>,
     /// Panics of squall itself. Their runs count as ended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub panics: Vec<PanicJson>,
@@ -61,6 +65,7 @@ impl HuntState {
             cpu_ns: 0,
             records: BTreeMap::new(),
             unavailable: BTreeMap::new(),
+            accounts: BTreeMap::new(),
             panics: Vec::new(),
             pairs: Pairs::default(),
             exploration,
@@ -99,6 +104,7 @@ impl HuntState {
             let sum = self.unavailable.entry(name.clone()).or_default();
             *sum = sum.saturating_add(*runs);
         }
+        other.accounts.iter().for_each(|(name, account)| self.accounts.entry(name.clone()).or_default().add(account));
         self.panics.extend_from_slice(&other.panics);
         self.pairs.add(&other.pairs);
         self.exploration.merge(&other.exploration);

@@ -8,14 +8,18 @@ use serde::Serialize;
 use squall_checkers::printable::counted;
 
 use super::state::HuntState;
-use crate::campaign::exploration::{Exploration, Explored, RUNS_TO_MISS};
+use crate::campaign::exploration::{Exploration, RUNS_TO_MISS};
 use crate::campaign::findings::Findings;
 use crate::campaign::shard::Shard;
 use crate::campaign::vacuity;
 use crate::campaign::verdict::Verdict;
+use crate::cli::failures::FailureJson;
 use crate::cli::output::{PanicJson, Stopped};
+use crate::cli::results::describe_account;
+use crate::cli::smoke::SmokeFailure;
 use crate::cli::summary::{ROWS_MAX, folder_of};
 use crate::cli::{brief, shown};
+use crate::run::account::{Account, Counts};
 use crate::run::text::Seconds;
 use crate::scenario::Mark;
 
@@ -47,6 +51,9 @@ pub(super) struct HuntSummary {
     unmet_pairs: Vec<[String; 2]>,
     /// Settings and faults that no run had.
     unused: Vec<String>,
+    judged: Counts,
+    /// For each excuse, the runs that had it.
+    excused: Counts,
     results: Vec<HuntedScenario>,
     causes: Vec<HuntedCause>,
     /// The reason why the command ended early, if it did.
@@ -68,6 +75,12 @@ struct HuntedScenario {
     missing: Vec<Mark>,
     /// Runs in which no progress was demanded.
     unavailable: u64,
+    /// Demands that no run could have failed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    not_judged: Vec<String>,
+    /// The premises of a pass that no run had.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    vacuous: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -106,6 +119,10 @@ impl HuntSummary {
             })
             .collect();
         causes.sort_by_key(|cause| (cause.verdict, Reverse(cause.runs)));
+
+        let accounts =
+            Vec::from_iter(exploration.scenarios.iter().map(|it| state.accounts.get(&it.name).cloned().unwrap_or_default()));
+        let Account { judged, excused, .. } = Account::sum(&accounts);
         Self {
             base_seed: exploration.base_seed,
             arena: state.arenas().name(),
@@ -119,11 +136,21 @@ impl HuntSummary {
             met_pairs: state.pairs.count(),
             unmet_pairs: state.pairs.unmet(),
             unused: state.pairs.unused(),
-            results: exploration.scenarios.iter().map(|scenario| HuntedScenario::new(scenario, state)).collect(),
+            judged,
+            excused,
+            results: (0..accounts.len()).map(|at| HuntedScenario::new(state, &accounts, at)).collect(),
             causes,
             stopped: None,
             panics: state.panics.clone(),
         }
+    }
+
+    /// Adds the failure of a set-up that does not work.
+    pub fn with_smoke_failure(mut self, failure: &SmokeFailure) -> Self {
+        let FailureJson { name, seed, verdict, replay, property, .. } = failure.json.clone();
+        let (cause, message) = (format!("{property}: the set-up does not work"), failure.text.clone());
+        self.causes.push(HuntedCause { cause, verdict, runs: 1, name, seed, message, replay, seed_file: None });
+        Self { runs: self.runs + 1, failed: self.failed + 1, ..self }
     }
 
     /// Drops the causes that are known, so that they do not decide the verdict. Returns lines that say so.
@@ -138,7 +165,8 @@ impl HuntSummary {
     /// The worst verdict.
     pub fn verdict(&self) -> Verdict {
         // Without any run, nothing was tested.
-        let is_vacuous = self.runs == 0 || self.results.iter().any(|of| !of.missing.is_empty() || of.is_often_unavailable());
+        let is_vacuous = self.runs == 0
+            || self.results.iter().any(|of| !of.missing.is_empty() || !of.vacuous.is_empty() || of.is_often_unavailable());
         let otherwise = if is_vacuous { Verdict::Vacuous } else { Verdict::Pass };
         self.causes.iter().map(|cause| cause.verdict).min().unwrap_or(otherwise)
     }
@@ -151,11 +179,14 @@ impl HuntSummary {
         // Writing into a string cannot fail.
         let _ =
             writeln!(out, "the hunt reached {}, in {} CPU", counted(*marks, "mark"), brief::times(&Seconds(*cpu_ns).to_string()));
+        out += &describe_account(&self.judged, &self.excused);
         // The pairs are those of the engine's features.
         if !crate::cli::program::program().system.has_programs() {
             out += &self.describe_pairs();
         }
-        for (name, HuntedScenario { runs, missing, .. }) in names.iter().zip(&self.results) {
+        for (name, HuntedScenario { runs, missing, not_judged, vacuous, .. }) in names.iter().zip(&self.results) {
+            not_judged.iter().for_each(|demand| _ = writeln!(out, "{name} not judged: {demand}"));
+            vacuous.iter().for_each(|premise| _ = writeln!(out, "{name} is vacuous: {premise}"));
             missing.iter().for_each(|mark| _ = writeln!(out, "{name}: found no {mark} in {runs} runs, expected it sometimes"));
         }
         for (name, of) in names.iter().zip(&self.results).filter(|(_, of)| of.is_often_unavailable()) {
@@ -222,7 +253,8 @@ impl HuntSummary {
 }
 
 impl HuntedScenario {
-    fn new(scenario: &Explored, state: &HuntState) -> Self {
+    fn new(state: &HuntState, accounts: &[Account], at: usize) -> Self {
+        let scenario = &state.exploration.scenarios[at];
         let (runs, findings) = (scenario.runs_ended(), &scenario.findings);
         Self {
             name: scenario.name.clone(),
@@ -231,6 +263,12 @@ impl HuntedScenario {
             features: findings.count(),
             missing: scenario.missing(),
             unavailable: state.unavailable.get(&scenario.name).copied().unwrap_or(0),
+            not_judged: accounts[at].unjudged().map(str::to_owned).collect(),
+            vacuous: vacuity::missing_premises(accounts, at, runs)
+                .into_iter()
+                .filter(|_| findings.failed() == 0)
+                .map(str::to_owned)
+                .collect(),
         }
     }
 

@@ -30,6 +30,7 @@ async function unpack() {
     const now = { role, term: run.roles[node].at(-1).role, recovered: "follower", stopped: "down" }[name];
     if (now) run.roles[node].push({ at, role: now, term });
   }
+  run.hasTerms = run.roles.flat().some((it) => it.term > 0);
   // A branch begins behind a whole step, so the step's events at this instant belong to its point.
   const numbered = run.events.filter((event) => event.number !== null);
   run.chance = run.chance.map(([number, failed]) => {

@@ -72,11 +72,14 @@ function draw(run, view) {
   }));
   run.roles.forEach((roles, node) => node && roles.forEach(({ at, role, term }, n) => {
     const colour = role === "down" ? grid : termColour(term, { leader: 0.85, follower: 0.2 }[role] ?? 0.5);
-    const labels = role === "down" ? [node > run.machines ? "the outside" : run.nodes > run.machines ? "down or starting" : role] : [`${role}, term ${term}`, `${role[0].toUpperCase()}${term}`];
+    const whileUp = run.hasTerms ? [`${role}, term ${term}`, `${role[0].toUpperCase()}${term}`] : [role === "leader" ? role : "up"];
+    const labels = role === "down" ? [node > run.machines ? "the outside" : run.nodes > run.machines ? "down or starting" : role] : whileUp;
     band(at, roles[n + 1]?.at ?? end, y(node) - 9, 18, colour, labels);
   }));
   for (const it of run.operations) {
-    band(it.from, it.to, clientTop(it.client) + 1, client * 0.85, blue + (it.outcome ? "90" : "40"), [it.outcome ?? it.question]);
+    // An operation without an answer would cover all later ones of its client.
+    const next = !it.outcome && run.operations.find((other) => other.client === it.client && other.from > it.from);
+    band(it.from, Math.min(it.to, next ? next.from : Infinity), clientTop(it.client) + 1, client * 0.85, blue + (it.outcome ? "90" : "40"), [it.outcome ?? it.question]);
   }
   const [first, last] = [view.from, view.to].map((at) => firstWhere(run.events, (event) => event.at >= at));
   const every = Math.ceil((last - first + 1) / ARROWS_MAX);

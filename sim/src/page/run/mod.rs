@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use squall_checkers::printable::cut;
 
 use super::Page;
+use crate::cli::brief;
 use crate::plan::Plan;
 use crate::run::record::course::{Called, Struck};
 use crate::story::chronicle::{Chronicle, Entry, Kind};
@@ -25,7 +26,7 @@ pub(crate) fn html(
     branches: usize,
     ends_early: bool,
 ) -> io::Result<String> {
-    let (Chronicle { entries, skipped, before, probe }, course) = (chronicle, &chronicle.probe.course);
+    let (Chronicle { entries, skipped, before, probe, .. }, course) = (chronicle, &chronicle.probe.course);
     let verdict = probe.failure.as_ref().map_or_else(|| "pass".to_owned(), |failure| failure.headlined().0);
     let title = format!("{} seed {}: {verdict}", cut(&plan.scenario, 100), plan.seed);
     let event = |it: &Entry| json!([it.at_ns / 1_000, it.number, it.node, kind(it.kind), it.cause, it.text, it.state]);
@@ -42,7 +43,7 @@ pub(crate) fn html(
     let from_ns = entries.first().map_or(0, |first| first.at_ns);
     let data = json!({
         "title": title,
-        "message": Vec::from_iter(probe.failure.iter().flat_map(|failure| failure.message.lines()).map(|line| cut(line, 600))),
+        "message": Vec::from_iter(probe.failure.iter().flat_map(|failure| failure.message.lines()).map(|line| cut(&brief::times(line), 600))),
         "nodes": entries.iter().map(|it| if let Kind::Sent { to, .. } = it.kind { to.max(it.node) } else { it.node }).fold(plan.nodes, u64::max),
         "machines": plan.nodes,
         "skipped": skipped,

@@ -2,6 +2,10 @@
 //!
 //! Not here: our own services and other people's programs (`ci/programs`).
 
+#[path = "../../harness/impossible.rs"]
+mod impossible;
+mod verdicts;
+
 use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 

@@ -8,8 +8,10 @@ use squall_checkers::model::{Call, Model};
 use squall_checkers::violation::{Need, Property, Violation};
 
 use crate::arena::{Arena, Traffic};
+use crate::run::account::{Account, NO_ANSWER, SERVES_WITHIN};
 use crate::run::{Ending, Run};
-use crate::scenario::Mark;
+use crate::scenario::{Expect, Mark};
+use crate::system::kind::OF_ROLES;
 use crate::system::{Caught, Cause, HISTORY, Hooks, Judging, Symptom, System, WrongAnswer, name_of};
 
 /// Up to this many operations in flight on one key, a search may explore as many configurations as the options say.
@@ -69,6 +71,7 @@ pub(crate) struct Finished {
     pub cause: Option<Cause>,
     /// The time of a wrong answer to a client.
     pub wrong_at_ns: Option<u64>,
+    pub account: Account,
 }
 
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
@@ -109,7 +112,40 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             marks: self.sight().marks.counts().clone(),
             history: self.options.history.then(|| self.system.history_text(&self.judge, &self.clients)).flatten(),
         };
-        Finished { outcome, cause, wrong_at_ns: self.wrong_at_ns }
+        Finished { account: self.account(&outcome), outcome, cause, wrong_at_ns: self.wrong_at_ns }
+    }
+
+    fn account(&self, outcome: &Outcome) -> Account {
+        let (kind, mut account) = (self.system.system_kind(), Account::default());
+        let answers = self.clients.history().iter().filter(|it| matches!(it.outcome, history::Outcome::Ok(_))).count() as u64;
+        account.excused = self.sight().excuses.counts();
+        account.count("answers", answers);
+        if kind.row().properties.contains(&Property::LogMatching) {
+            account.count("commits", outcome.commits);
+            account.count("elections", outcome.leaders);
+        }
+
+        if self.plan.clients.iter().any(|client| !client.operations.is_empty()) {
+            account.premise(answers > 0, NO_ANSWER);
+        }
+
+        if self.plan.expect.ends().iter().any(|end| matches!(end, Expect::ServesWithin(_))) {
+            account.demand(SERVES_WITHIN, self.sight().has_outage_bound);
+        }
+        if self.plan.expect.ends().contains(&Expect::Progresses) {
+            account.demand("Progresses", !outcome.inexpressible.contains_key("permanent"));
+        }
+        // In `never`, the mark `drilled` is a switch.
+        for mark in self.plan.never.iter().filter(|mark| **mark != Mark::Drilled) {
+            let is_seen = kind.sees(*mark) && (outcome.leaders > 0 || !OF_ROLES.contains(mark));
+            account.demand(&format!("never {mark}"), is_seen || outcome.marks.contains_key(mark));
+        }
+
+        self.system.account(&self.plan, &self.judge, &mut account);
+        if outcome.violation.is_some() || outcome.unavailable {
+            account.keep_only_met_premises();
+        }
+        account
     }
 
     fn judge_at_end(&mut self) -> Option<Box<Caught>> {

@@ -14,6 +14,7 @@ use squall_raft::types::NodeId;
 use crate::arena::Arena;
 use crate::entropy::v1::{between, mix};
 use crate::entropy::{Entropy, Owner};
+use crate::fault_model::Excuse;
 use crate::run::Run;
 use crate::run::faults::actions::Outputs;
 use crate::scenario::Mark;
@@ -84,6 +85,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         if let Err(violation) = gave_up.judge() {
             return self.fail("halts", violation);
         }
+        self.sight_mut().excuses.note(Excuse::HaltAfterDiskFault);
         self.lend(observer).1.restart_later(NodeId(gave_up.node));
     }
 

@@ -19,6 +19,7 @@ use self::disks::Disks;
 use self::marks::{End, Marks};
 use crate::arena::Watch;
 use crate::disk::DiskFault;
+use crate::fault_model::Excuses;
 use crate::plan::Plan;
 use crate::scenario::{Event, Mark};
 use crate::system::Caught;
@@ -48,6 +49,10 @@ pub struct Sight {
     /// The highest entry that any node has applied: the time, the node that was first, and the index.
     #[doc(hidden)]
     pub applied_last: Option<(u64, u64, u64)>,
+    #[doc(hidden)]
+    pub excuses: Excuses,
+    /// True once a write was answered beside a healthy quorum, so that the bound of `ServesWithin` is in force.
+    pub(crate) has_outage_bound: bool,
 }
 
 impl Sight {
@@ -64,6 +69,8 @@ impl Sight {
             halted: Vec::new(),
             recovered: Vec::new(),
             applied_last: None,
+            excuses: Excuses::default(),
+            has_outage_bound: false,
         }
     }
 

@@ -14,7 +14,7 @@ use squall_raft::types::{LogIndex, NodeId};
 use super::caller::judge_lost_session;
 use super::judge::Judge;
 use super::liveness::demands::{Tenure, commit_index, is_left_behind};
-use super::liveness::outages::Outages;
+use super::liveness::outages::Backlog;
 use super::liveness::silence::Silence;
 use super::operator::members::look_at_snapshots;
 use super::operator::orders::OpenOrders;
@@ -27,8 +27,8 @@ use crate::plan::Plan;
 use crate::run::clients::ClientAction;
 use crate::run::context::Context;
 use crate::run::settings::SettingsError;
-use crate::scenario::Capability;
-use crate::system::{Abilities, Hooks, Notice, Proposal, Setup, Standing};
+use crate::system::{Abilities, Hooks, Notice, Proposal, Setup, Standing, SystemKind};
+use crate::systems::raft::outages::Outages;
 
 /// The kind of the alarm at which the operator looks after a node that has lost its disk. Traces contain it.
 pub(super) const RENEWAL_ALARM: u8 = 11;
@@ -57,6 +57,8 @@ pub struct EngineHooks<S: Subject> {
     /// Members that have lost their disk and do not vote yet.
     pub(super) lost: BTreeMap<u64, Renewal>,
     pub(super) outages: Outages,
+    /// By node: the work that may prolong an outage.
+    pub(super) backlogs: BTreeMap<NodeId, Backlog>,
     /// The tenure of the leader that a quorum follows, in the liveness phase.
     pub(super) tenure: Option<Tenure>,
     /// The commit index that the time limit of the liveness phase allows for.
@@ -95,7 +97,8 @@ impl<S: Subject> EngineHooks<S> {
             open_orders: OpenOrders::default(),
             slips: Slips::new(&plan),
             lost: BTreeMap::new(),
-            outages: Outages::new(&plan),
+            outages: Outages::new(&plan, 0),
+            backlogs: BTreeMap::new(),
             tenure: None,
             backlog: 0,
             silence: None,
@@ -111,7 +114,7 @@ impl<S: Subject> EngineHooks<S> {
             settings: crate::run::settings::world(&plan),
             driver: Some(settings::driver(&plan)),
             cluster_clients: plan.clients.iter().map(|client| client.id).filter(of_cluster).collect(),
-            cannot: vec![Capability::Deployment],
+            cannot: SystemKind::BareNodes.row().cannot,
             ignored: if abilities.has_driver { Vec::new() } else { plan.engine.changed_in_driver() },
             plan,
         })

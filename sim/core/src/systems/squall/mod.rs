@@ -58,7 +58,7 @@ use crate::run::options::How;
 use crate::run::settings::SettingsError;
 use crate::run::{Options, Run};
 use crate::runner::system::AnySystem;
-use crate::system::{Abilities, InArena, Setup, Survey, System, WrongAnswer, words_of};
+use crate::system::{Abilities, InArena, Setup, Survey, System, SystemKind, WrongAnswer, words_of};
 use crate::world::{Observer, World};
 
 /// Bare nodes with the bundled key-value store.
@@ -106,6 +106,10 @@ impl<S: Subject> System for S {
     type Caller = Session;
     type Judge = Judge;
     type Hooks = EngineHooks<S>;
+
+    fn system_kind(&self) -> SystemKind {
+        SystemKind::BareNodes
+    }
 
     fn for_run(&self, _: &Plan) -> Self {
         self.for_one_run()

@@ -14,7 +14,9 @@ use std::sync::Arc;
 
 use squall_checkers::history::{Operation, Outcome};
 use squall_checkers::violation::{Property, Violation};
+use squall_raft::Failure;
 use squall_raft::observation::Observation;
+use squall_raft::types::NodeId;
 
 use self::calm::Calm;
 use self::commands::Commands;
@@ -28,7 +30,7 @@ use crate::process::Program;
 use crate::report;
 use crate::roster::Roster;
 use crate::run::sight::Sight;
-use crate::service::Service;
+use crate::service::{Service, is_of_outage};
 use crate::system::{At, Caught, Symptom, Template, WrongAnswer};
 use crate::world::WorldEvent;
 
@@ -85,6 +87,14 @@ struct Begun {
     count: Option<usize>,
 }
 
+/// The writes since the judge of outages has last looked.
+#[derive(Clone, Default)]
+pub(crate) struct Writes {
+    pub is_answered: bool,
+    /// The nodes at which one is in flight, or has failed for lack of a working leader.
+    pub callers: Vec<NodeId>,
+}
+
 #[derive(Clone)]
 pub struct Checks {
     pub(crate) service: Arc<dyn Service>,
@@ -94,14 +104,15 @@ pub struct Checks {
     open: Vec<usize>,
     commands: Commands,
     calm: Calm,
+    writes: Writes,
     command_bytes_max: u64,
 }
 
 impl Checks {
     pub(crate) fn new(plan: &Plan, service: &Arc<dyn Service>) -> Self {
-        let (ledgers, calls, open, commands) = Default::default();
+        let (ledgers, calls, open, commands, writes) = Default::default();
         let command_bytes_max = plan.engine.limits.command_bytes_max;
-        Self { service: Arc::clone(service), ledgers, calls, open, commands, calm: Calm::new(plan), command_bytes_max }
+        Self { service: Arc::clone(service), ledgers, calls, open, commands, calm: Calm::new(plan), writes, command_bytes_max }
     }
 
     pub(crate) fn event(&mut self, at: At, event: &WorldEvent<'_, Program>, roster: &Roster, sight: &mut Sight) {
@@ -122,6 +133,12 @@ impl Checks {
             }
             _ => {}
         }
+    }
+
+    pub(crate) fn take_writes(&mut self) -> Writes {
+        let open = self.open.iter().map(|place| &self.calls[*place]).filter(|begun| begun.call.needs_any_leader());
+        self.writes.callers.extend(open.map(|begun| NodeId(begun.at.node)));
+        std::mem::take(&mut self.writes)
     }
 
     fn ledger(&mut self, cluster: Cluster) -> usize {
@@ -164,6 +181,9 @@ impl Checks {
                 let place = self.open.remove(open.expect("a call returns once"));
                 self.calls[place].end = Some((Arc::clone(end), at.ns));
                 if end.call.promise() == Promise::Command {
+                    self.writes.is_answered |= end.found().is_some() || matches!(end.failure(), Some(Failure::Answer(_)));
+                    let is_unserved = end.failure().is_none_or(is_of_outage);
+                    self.writes.callers.extend((is_unserved && end.call.needs_any_leader()).then_some(NodeId(at.node)));
                     self.command_returned(place, end, at)?;
                 }
                 self.judge_result(place, end, at, roster)?;

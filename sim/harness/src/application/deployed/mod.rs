@@ -9,6 +9,7 @@ mod running;
 mod served;
 
 use std::any::Any;
+use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -38,9 +39,13 @@ use crate::handle::process::Program;
 use crate::handle::report::Report;
 use crate::handle::service::{self, Member, Reference, Script, Service, Start, Task, Via};
 use crate::plan::{Operation, Plan};
+use crate::run::account::Account;
 use crate::scenario::{Defect, What};
 use crate::system::{Caught, Turn, WrongAnswer};
 use crate::world::WorldEvent;
+
+/// Fewer failures of a client in one run may be bad luck, such as a refusal during an election.
+const CLIENT_FAILURES_MIN: usize = 5;
 
 /// The application in one run. A run has one thread; the locks exist only because a service must be `Sync`.
 #[derive(Clone)]
@@ -57,6 +62,8 @@ struct Parts {
     comparisons: Mutex<Vec<(Cluster, Comparison)>>,
     /// The words of each [`Owed`].
     debts: Mutex<Vec<Weak<String>>>,
+    /// For a client or the service's writes, in words: whether each call has succeeded.
+    successes: Mutex<BTreeMap<String, Vec<bool>>>,
     may_spoil_volumes: bool,
 }
 
@@ -74,13 +81,14 @@ struct Machine {
 
 impl Deployed {
     pub fn new(trial: &Arc<Trial>, plan: &Plan) -> Self {
-        let (numbers, memory, facts, served, comparisons, debts) = Default::default();
+        let (numbers, memory, facts, served, comparisons, debts, successes) = Default::default();
         let spoils = |what: &What| matches!(what, What::Defect { kind: Defect::FullVolume | Defect::RottenVolume, .. });
         let may_spoil_volumes = plan.faults.iter().any(|fault| spoils(&fault.what));
         let machines = (0..plan.nodes + 2).map(|_| Mutex::default()).collect();
         Self(Arc::new(Parts {
             trial: Arc::clone(trial),
             machines,
+            successes,
             numbers,
             memory,
             facts,
@@ -173,6 +181,15 @@ impl Service for Deployed {
     fn step(&self, work: &mut dyn FnMut()) {
         let trial = &self.0.trial;
         if trial.code().tends() { trial.guard.during("in `tend`", work) } else { work() }
+    }
+
+    fn account(&self, account: &mut Account) {
+        for (who, calls) in &*lock(&self.0.successes) {
+            let has_worked = calls.contains(&true);
+            if has_worked || calls.len() >= CLIENT_FAILURES_MIN {
+                account.premise(has_worked, &format!("{who} failed each time"));
+            }
+        }
     }
 
     fn unfinished(&self) -> Option<String> {

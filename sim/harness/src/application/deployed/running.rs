@@ -14,7 +14,7 @@ use super::{Context, Deployed, Machine, lock};
 use crate::application::operations;
 use crate::handle::host::Sim;
 use crate::handle::report::Report;
-use crate::handle::service::{Member, Task, Via};
+use crate::handle::service::{Member, Task, Via, is_of_outage};
 use crate::run::record::logs::Origin;
 
 /// The pause after a failure, before a task begins again or a client goes on.
@@ -92,12 +92,17 @@ impl Deployed {
         };
         let Some(work) = work else { return Ok("skipped by the old version".to_owned()) };
         let (mut work, mut limit) = (pin!(self.guarded("in a client", work)), pin!(env.sleep(CLIENT_NS_MAX)));
-        poll_fn(|context| match work.as_mut().poll(context) {
+        let result = poll_fn(|context| match work.as_mut().poll(context) {
             Poll::Ready(result) => Poll::Ready(result.map(|()| "done".to_owned())),
             Poll::Pending if cx.owes() => Poll::Pending,
             Poll::Pending => limit.as_mut().poll(context).map(|()| Ok("dropped".to_owned())),
         })
-        .await
+        .await;
+
+        if !result.as_ref().is_err_and(is_of_outage) {
+            lock(&self.0.successes).entry(format!("the client {name:?}")).or_default().push(result.is_ok());
+        }
+        result
     }
 
     async fn serve(&self, text: &str, member: Member, env: &Sim) -> Result<String, Failure> {
@@ -130,6 +135,9 @@ impl Deployed {
             polled
         })
         .await;
+        if !is_query {
+            lock(&self.0.successes).entry("the writes of the service".to_owned()).or_default().push(result.is_ok());
+        }
         lock(served).operations[place].end = Some((result.clone(), now().at_ns));
         result
     }

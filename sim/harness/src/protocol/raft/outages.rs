@@ -17,7 +17,7 @@ use crate::run::context::Context;
 use crate::run::text::Seconds;
 use crate::scenario::{Nanos, What};
 use crate::system::{Caught, Symptom};
-use crate::systems::raft::outages::{allows_elections, usual_bound_ns};
+use crate::systems::raft::outages::{acts, allows_elections, usual_bound_ns};
 
 /// The time in which a healthy quorum has not served.
 #[derive(Clone, Default)]
@@ -62,15 +62,14 @@ fn serves(cx: &Context<'_, OwnProtocol>) -> bool {
 
 fn healthy_quorum(protocol: &OwnProtocol, cx: &Context<'_, OwnProtocol>) -> Option<Vec<NodeId>> {
     let faults = cx.faults();
-    let acts = |node: NodeId| cx.judge.sight.cluster.get(node.0).is_some_and(|view| view.running && !view.paused);
     let works = |NodeId(from), NodeId(to)| {
         faults.link_faults(from, to) == LinkFaults::default() && allows_elections(cx.plan, &faults.link_weather(from, to))
     };
     let are_linked = |one: NodeId, other: NodeId| faults.are_linked(one.0, other.0) && works(one, other) && works(other, one);
     let members = Vec::from_iter(cx.node_ids().map(|node| cx.judge.raft.node(node.0).members.configuration()));
-    let quorum = clique::core(&members, |node| acts(node) && faults.is_well(node.0), are_linked)?;
+    let quorum = clique::core(&members, |node| acts(cx, node) && faults.is_well(node.0), are_linked)?;
     cx.node_ids()
-        .all(|node| quorum.contains(&node) || !acts(node) || !may_disturb(protocol, cx, node.0, &quorum))
+        .all(|node| quorum.contains(&node) || !acts(cx, node) || !may_disturb(protocol, cx, node.0, &quorum))
         .then_some(quorum)
 }
 

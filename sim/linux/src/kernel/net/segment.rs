@@ -4,10 +4,8 @@ use core::net::SocketAddrV4;
 use std::fmt;
 
 use bytes::Bytes;
+use squall_core::story::excerpt;
 use squall_raft::process::{HashEncode, Label, Lane, MessageLabel, Sink};
-
-/// The bytes of a segment that its text shows.
-const SHOWN_BYTES: usize = 60;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -39,6 +37,12 @@ pub struct Segment {
 }
 
 impl Segment {
+    /// The number of the client that it is sent to, if that is no node.
+    #[must_use]
+    pub const fn client(&self) -> Option<u8> {
+        if let [127, 1, 1, client @ 1..=u8::MAX] = self.to.ip().octets() { Some(client) } else { None }
+    }
+
     /// The answer of a machine that has no socket for it.
     #[must_use]
     pub fn refusal(&self) -> Option<Self> {
@@ -77,11 +81,10 @@ impl HashEncode for Segment {
 impl fmt::Display for Segment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} from port {} to {}", self.label().kind, self.from.port(), self.to.port())?;
-        let (len, first) = (self.bytes.len(), &self.bytes[..self.bytes.len().min(SHOWN_BYTES)]);
-        match first.iter().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace()) {
-            _ if len == 0 => Ok(()),
-            true => write!(f, ", {len} bytes: {}", first.escape_ascii()),
-            false => write!(f, ", {len} bytes"),
+        match (self.bytes.len(), excerpt(&self.bytes)) {
+            (0, _) => Ok(()),
+            (len, Some(text)) => write!(f, ", {len} bytes: {text}"),
+            (len, None) => write!(f, ", {len} bytes"),
         }
     }
 }

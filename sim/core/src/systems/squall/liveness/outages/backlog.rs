@@ -4,7 +4,7 @@
 //! A healthy node works its backlog off at half the speed that its link and the limits of
 //! the engine allow. The model never asks how far a node really is, so an engine that wastes its link gets no more time.
 //!
-//! Not here: which nodes are healthy ([`super::health`]).
+//! Not here: which nodes are healthy ([`crate::systems::raft::outages`]).
 
 use squall_raft::node::{Node, Work};
 use squall_raft::types::{LogId, NodeId};
@@ -16,7 +16,7 @@ use crate::systems::squall::hooks::EngineHooks;
 
 /// The entries and the bytes that wait for a node.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Backlog {
+pub(crate) struct Backlog {
     entries: u64,
     bytes: u64,
     /// The last snapshot whose bytes were added.
@@ -32,7 +32,7 @@ impl<S: Subject> EngineHooks<S> {
         for node in (1..=cx.plan.nodes).map(NodeId) {
             let is_fed = members.as_ref().is_none_or(|members| members.contains(node)) && self.is_healthy(cx, node);
             let (entries, bytes) = if is_fed { self.capacity(cx, leader, node, span_ns / 2) } else { (0, 0) };
-            let backlog = self.outages.backlogs.entry(node).or_default();
+            let backlog = self.backlogs.entry(node).or_default();
             if let Some(sent) = snapshots.iter().find(|it| it.work == Work::Sending { to: node } && it.last != backlog.snapshot) {
                 (backlog.snapshot, backlog.bytes) = (sent.last, backlog.bytes + sent.total_bytes.unwrap_or(0));
             }
@@ -48,13 +48,14 @@ impl<S: Subject> EngineHooks<S> {
         }
         let is_sender =
             |from: &NodeId| *from != to && leader.map_or_else(|| self.is_healthy(cx, *from), |leader| leader == *from);
-        let senders = (1..=cx.plan.nodes).map(NodeId).filter(is_sender).filter(|from| self.is_healthy_link(cx, *from, to));
+        let senders =
+            (1..=cx.plan.nodes).map(NodeId).filter(is_sender).filter(|from| self.outages.is_healthy_link(cx, *from, to));
         senders.map(|from| capacity_of_link(cx, from, to, span_ns)).min().unwrap_or_default()
     }
 
     /// Returns whether those of some nodes that should have caught up are a quorum.
     pub(super) fn can_go_on_without_backlog(&self, cx: &Context<'_, S>, nodes: &[NodeId]) -> bool {
-        let backlogs = &self.outages.backlogs;
+        let backlogs = &self.backlogs;
         let has_none = |node: &NodeId| backlogs.get(node).is_some_and(|it| it.entries == 0 && it.bytes == 0);
         let ready: Vec<NodeId> = nodes.iter().copied().filter(has_none).collect();
         self.configurations(cx).iter().all(|members| holds_quorum(members, &ready))
