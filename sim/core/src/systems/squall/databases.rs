@@ -17,8 +17,8 @@ use crate::run::context::Context;
 
 /// The state machine of a node's first start.
 pub(super) fn empty<S: Subject>(plan: &Plan, subject: &S) -> S::Machine {
-    // A light snapshot replaces the log, so a database that never saves its state could not bring a follower up to date.
-    let is_light = PlanExtras::of(plan).light_snapshots && plan.engine.refused_snapshots_ppm < 1_000_000;
+    // A light snapshot replaces the log, so its database must be able to save each state.
+    let is_light = PlanExtras::of(plan).light_snapshots && plan.engine.refused_snapshots_ppm == 0;
     let machine = match (plan.engine.database, is_light) {
         (false, _) => subject.machine(),
         (true, false) => subject.database(),
