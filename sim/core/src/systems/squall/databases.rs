@@ -39,9 +39,9 @@ impl<S: Subject> EngineHooks<S> {
         }
     }
 
-    /// Gives a node the last copy of its database, for its next start.
+    /// Gives a node the last copy of its database. The copy stays here, because a booting node cannot show its own.
     pub(super) fn open_database(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
-        if let Some(database) = self.databases.remove(&node) {
+        if let Some(database) = self.databases.get(&node).cloned() {
             cx.reconfigure(node, |config| config.machine = database);
         }
     }

@@ -48,7 +48,7 @@ pub struct EngineHooks<S: Subject> {
     pub(super) known: BTreeSet<NodeId>,
     /// By node: the last entry of the state from which it has started.
     pub(super) restored: BTreeMap<NodeId, LogIndex>,
-    /// Copies of databases, which their nodes have not opened yet.
+    /// The last copy of the database of each node.
     pub(super) databases: BTreeMap<NodeId, S::Machine>,
     /// The members that each node knew last; empty if they never changed.
     pub(super) members: BTreeMap<NodeId, Configuration>,
