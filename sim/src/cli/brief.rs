@@ -11,8 +11,8 @@ pub(crate) fn times(text: &str) -> String {
     let text = crate::run::text::without_padding(text);
     let (mut out, mut rest) = (String::new(), text.as_str());
     while let Some(first) = rest.chars().next() {
-        if let Some((from_ns, until_ns, behind)) = interval(rest) {
-            out += &format!(", {} to {})", seconds(from_ns), seconds(until_ns));
+        if let Some((words, behind)) = interval(rest) {
+            out += &format!(", {words})");
             rest = behind;
             continue;
         }
@@ -50,10 +50,14 @@ fn time(text: &str) -> Option<(u128, usize)> {
 }
 
 /// The times with which the checker of histories ends an operation, as in `, 925384302..1256976472)`, and the text behind them.
-fn interval(text: &str) -> Option<(u128, u128, &str)> {
+fn interval(text: &str) -> Option<(String, &str)> {
     let (times, behind) = text.strip_prefix(", ")?.split_once(')')?;
     let (from, until) = times.split_once("..")?;
-    Some((from.parse::<u64>().ok()?.into(), until.parse::<u64>().ok().filter(|ns| *ns >= 1_000_000)?.into(), behind))
+    let (from_ns, is_time) = (from.parse::<u64>().ok()?, |ns: &u64| *ns >= 1_000_000);
+    if until.is_empty() && is_time(&from_ns) {
+        return Some((format!("since {}", seconds(from_ns.into())), behind));
+    }
+    Some((format!("{} to {}", seconds(from_ns.into()), seconds(until.parse().ok().filter(is_time)?.into())), behind))
 }
 
 /// The time behind [`BEFORE`], and the text behind it.
@@ -81,6 +85,7 @@ mod tests {
             ("9.466960067s #12797  n2 (999999 ns)", "9.467s #12797  n2 (1ms)"),
             ("(get -> \"c1-2......c3-4..…...\", 925384302..1256976472)", "(get -> \"c1-2+6c3-4..…...\", 0.925s to 1.257s)"),
             ("c1-2.....…..... (wait...., 1..5)", "c1-2+… (wait...., 1..5)"),
+            ("(unknown, 70000000..)", "(unknown, since 0.070s)"),
             ("just before 1543068808 the value", "just before 1.543s the value"),
             ("2.000000000s and 0.175627563s", "2.000s and 0.176s"),
             ("latency 312.345us to 10ms, 0 ns", "latency 312us to 10ms, 0s"),

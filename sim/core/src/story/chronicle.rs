@@ -117,6 +117,7 @@ pub struct Chronicle {
     pub probe: Probe,
     /// True if the run has tested a user's code.
     pub(super) is_of_user: bool,
+    pub(super) has_programs: bool,
 }
 
 impl Chronicle {
@@ -173,16 +174,24 @@ impl Chronicle {
         };
         let mut entries = Vec::from_iter(all.into_iter().enumerate().map(linked));
         if system.has_programs() {
-            // The node after the last one only hosts the clients.
-            let client = format!("n{} client ", plan.nodes + 1);
-            entries
-                .iter_mut()
-                .filter(|entry| entry.text.starts_with(&client))
-                .for_each(|entry| entry.text.replace_range(..client.len(), "c"));
+            entries.iter_mut().for_each(|entry| name_clients(&mut entry.text, plan.nodes + 1));
         }
         mark_late_messages(&mut entries, LATE_FACTOR * plan.network.latency.high.0);
-        Some(Self { entries, skipped, before, probe, is_of_user: system.is_of_user() })
+        Some(Self { entries, skipped, before, probe, is_of_user: system.is_of_user(), has_programs: system.has_programs() })
     }
+}
+
+/// The node after the last one only hosts the clients of programs, so it needs no name.
+fn name_clients(text: &mut String, host: u64) {
+    let mut words = Vec::from_iter(text.splitn(4, ' '));
+    let host = format!("n{host}");
+    match words[..] {
+        [node, "client", number, rest] if node == host => return *text = format!("c{number} {rest}"),
+        [node, "<-" | "->", ..] if node == host => words[0] = "a client",
+        [_, "<-" | "->", node, ..] if node == host => words[2] = "a client",
+        _ => return,
+    }
+    *text = words.join(" ");
 }
 
 /// Ranks the events. At one of the `ends` of operations, a request begins the next operation.

@@ -2,11 +2,12 @@
 //!
 //! It begins at the events that the check has named, and follows their causes. Of the other events it takes only those that
 //! can have had an influence on them. Faults and rare events weigh most, and each repetition weighs less.
-//! In a user's system, the events with a value that the failure names weigh more than those.
+//! A user's system has further rules (`of_user`).
 //! Read next: [`chronicle`], which has all events.
 
 pub mod chronicle;
 mod losses;
+mod of_user;
 mod values;
 
 use std::cmp::Reverse;
@@ -30,13 +31,6 @@ const WORTH: u32 = 25;
 /// The weight of a lost write, and of a late message with an effect.
 const MISHAP: u32 = 96;
 
-/// The weight of an event with a blamed value that no other event has. It falls by one for every second further event.
-const BLAMED: u32 = 116;
-
-/// The weight of a line that a node prints soon before or after it handles such a value.
-const BESIDE_BLAMED: u32 = 94;
-const BESIDE_NS: u64 = 200_000_000;
-
 impl Chronicle {
     /// The place of the entry at which the run has failed.
     pub fn violation(&self) -> Option<usize> {
@@ -56,6 +50,7 @@ impl Chronicle {
         let (effects, mut has_changed_node) = (self.first_effects(), vec![false; end + 1]);
         let of_application = [Property::StateMachineSafety, Property::Linearizability, Property::Panic];
         let blames_application = !effects.is_empty() && failure.is_some_and(|it| of_application.contains(&it.property));
+        let is_of_protocol = self.is_of_user && !self.has_programs && effects.is_empty();
         // By node: its last entry that has an influence on a named event.
         let (mut reach, mut repeats) = (BTreeMap::new(), BTreeMap::new());
         for (at, entry) in self.entries[..=end].iter().enumerate().rev() {
@@ -78,6 +73,10 @@ impl Chronicle {
                 let seen: &mut u32 = repeats.entry((entry.node, shape)).or_default();
                 own = own.saturating_sub(*seen * if is_outside { 6 } else { 14 });
                 *seen += 1;
+                // The simulator cannot tell which messages of a protocol are routine. The latest ones fill the story.
+                if is_of_protocol && matches!(entry.kind, Kind::Received { .. }) {
+                    own = own.max(WORTH);
+                }
             }
             let chained = if is_named { NAMED } else { passed_on[at] };
             // The arrival of a message says all that its sending does, and so does the end of a disk operation.
@@ -93,7 +92,7 @@ impl Chronicle {
             }
         }
         if self.is_of_user && failure.is_some_and(|it| it.property != Property::Liveness) {
-            self.follow_values(message, &mut weights);
+            self.weigh_for_user(message, &mut weights);
         }
 
         let mut places = Vec::from_iter(0..=end);
@@ -103,34 +102,6 @@ impl Chronicle {
         );
         places.sort_unstable();
         places
-    }
-
-    /// Raises the events around the blamed values, and lowers other operations and the faults before the first of them.
-    fn follow_values(&self, message: &str, weights: &mut [u32]) {
-        let (entries, effects) = (&self.entries[..weights.len()], self.first_effects());
-        // The engine's indexes look like values. Requests and routine reports only repeat the operations.
-        let is_meant = |at: usize| match effects.is_empty() {
-            true => !matches!(entries[at].kind, Kind::Observed(Gist::Routine) | Kind::Asked),
-            false => !is_of_engine(&entries[at], effects.contains(&at)),
-        };
-        let mentions = values::mentions(entries, message, &is_meant);
-        let Some(first) = mentions.keys().next().copied() else { return };
-
-        let mut shapes = BTreeSet::new();
-        for (at, entry) in entries.iter().enumerate().rev() {
-            let is_near =
-                |other: &usize| entries[*other].node == entry.node && entries[*other].at_ns.abs_diff(entry.at_ns) <= BESIDE_NS;
-            let shape = || (entry.node, String::from_iter(entry.text.chars().filter(char::is_ascii_alphabetic)));
-            weights[at] = match (mentions.get(&at), entry.kind) {
-                (Some(count), _) => weights[at].max(BLAMED - u32::try_from(count / 2).unwrap_or(0)),
-                (None, Kind::Observed(Gist::Printed)) if mentions.keys().any(is_near) && shapes.insert(shape()) => {
-                    weights[at].max(BESIDE_BLAMED)
-                }
-                (None, Kind::Fault | Kind::Stopped | Kind::Started) if at < first => weights[at] * 2 / 3,
-                (None, Kind::Operation | Kind::Observed(Gist::Applied(_))) if weights[at] < MISHAP => weights[at] * 2 / 3,
-                _ => weights[at],
-            };
-        }
     }
 
     /// The places at which a user's commands take effect. Other members repeat them later.

@@ -57,8 +57,11 @@ fn values(text: &str) -> BTreeSet<&str> {
     let words = text.split("\\n").flat_map(|line| line.split(|sign| !is_of_word(sign)));
     let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
     let is_name = |word: &str| word.len() == 2 && word.starts_with(['n', 'c']);
-    let is_own =
-        |at: usize| at > 0 && OWN_NUMBERS.contains(&words[at - 1]) || words.get(at + 1) == Some(&"bytes") || is_name(words[at]);
+    let is_own = |at: usize| {
+        at > 0 && OWN_NUMBERS.contains(&words[at - 1])
+            || matches!(words.get(at + 1), Some(&("bytes" | "answered")))
+            || is_name(words[at])
+    };
 
     let numbered = (0..words.len()).filter(|at| words[*at].contains(|sign: char| sign.is_ascii_digit()) && !is_own(*at));
     let quoted = text.split('"').skip(1).step_by(2).filter(|inside| !inside.is_empty() && inside.chars().all(is_of_word));

@@ -228,7 +228,11 @@ impl fmt::Display for Report {
             Self::Invoked(call) => write!(f, "calls {call}"),
             Self::Returned(end) => end.fmt(f),
             Self::Effected(effected) => match OWN_WORDS.get().and_then(|own| own.command(&effected.command)) {
-                Some(text) => write!(f, "carries out `{text}` at entry {}", effected.at.index),
+                Some(text) => {
+                    write!(f, "carries out `{text}` at entry {}", effected.at.index)?;
+                    let answer = OWN_WORDS.get().and_then(|own| own.answer(&effected.answer));
+                    answer.map_or(Ok(()), |answer| write!(f, " -> {answer}"))
+                }
                 None => write!(f, "carries out the command of entry {}", effected.at.index),
             },
             Self::Told(Leadership { term, leader: Some(id), .. }) => write!(f, "is told that member {id} leads term {term}"),
