@@ -11,15 +11,19 @@ const PYTHON_HEADS: [&str; 3] =
 const HANDLER_HEAD: &str = "Exception occurred during processing of request";
 
 /// Words by which the usual libraries describe an error of a connection, in lower case.
-const CONNECTION_WORDS: [&str; 15] = [
+const CONNECTION_WORDS: [&str; 19] = [
     "connect",
     "broken pipe",
     "brokenpipe",
     "timed out",
     "timedout",
-    "timeout",
+    "i/o timeout",
+    "socket.timeout",
+    ": timeout",
     "wouldblock",
-    "deadline",
+    "deadline exceeded",
+    "deadlineexceeded",
+    "deadline has elapsed",
     "elapsed(",
     "eof",
     "hostunreachable",
@@ -78,8 +82,9 @@ fn class_of(exception: &str) -> &str {
 }
 
 fn names_connection(message: &str) -> bool {
-    let message = message.to_lowercase();
-    CONNECTION_WORDS.iter().any(|word| message.contains(word))
+    // A capital letter shows a class or a variant. The plain word may be that of an assertion about a lease.
+    let lower = message.to_lowercase();
+    message.contains("Timeout") || lower == "timeout" || CONNECTION_WORDS.iter().any(|word| lower.contains(word))
 }
 
 /// The report of an error, as far as it was printed.
@@ -220,6 +225,11 @@ mod tests {
         assert_eq!(
             ["Os { kind: ConnectionRefused }", "locked after its timeout", "assertion failed: connected"].map(of_rust),
             [false, true, true]
+        );
+        let of_go = |message| read(&format!("panic: {message}"), 2).unwrap().is_assertion();
+        assert_eq!(
+            ["read tcp: i/o timeout", "nats: timeout", "broken: lease timeout is negative"].map(of_go),
+            [false, false, true]
         );
         let of_python = |message| read(&format!("{TRACEBACK}{message}"), 1).unwrap().is_assertion();
         assert_eq!(
