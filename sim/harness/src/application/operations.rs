@@ -106,6 +106,8 @@ impl Operations {
         let spreads = [Spread::Small, Spread::Small, Spread::Small, Spread::Wide, Spread::Extreme, Spread::Extreme];
         let spread = if commands.values().are_small { Spread::Small } else { of_seed.pick(&spreads) };
         let weighted = Vec::from_iter(self.all.iter().zip(self.weights(given, of_seed)).filter(|(_, weight)| *weight > 0));
+        // Answers may only repeat what commands have sent. If each command reused one, a field would keep its first value.
+        let often_keeps_drawn_values = of_seed.below(4) == 0;
         let has_queries = weighted.iter().any(|((_, is_query), _)| *is_query);
         let pick = |is_read: bool, draw: &mut Draw| {
             let mut fitting =
@@ -131,6 +133,8 @@ impl Operations {
                     let command = guard.call("while a command is drawn", drawn);
                     let reuses = choices < CHOICES_MAX && !commands.is_given(name);
                     let (choice, producer) = reuses.then(|| links.choice(&command, draw)).flatten().unwrap_or_default();
+                    let keeps_drawn_values = producer.is_some() && often_keeps_drawn_values && draw.below(2) == 0;
+                    let (choice, producer) = if keeps_drawn_values { Default::default() } else { (choice, producer) };
                     text += &choice;
                     // A command that needs an answer brings its producer back into a seed, but not into a scenario.
                     let Some(producer) =
