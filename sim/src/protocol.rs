@@ -109,6 +109,11 @@ impl<P: Protocol, Q: Clone + Debug + Serialize + DeserializeOwned + 'static, A: 
         self
     }
 
+    /// Adds a scenario file, or a folder of them, as [`crate::Storm::scenarios`] does.
+    pub fn scenarios(self, path: &str) -> Self {
+        self.bundled([path])
+    }
+
     /// Adds an operation, or replaces the one with this name. `draw` must take all its randomness from its argument.
     pub fn operation(self, name: &str, draw: impl Fn(&mut Draw) -> Q + Send + Sync + 'static) -> Self {
         self.drawing("operation", |own| drop(own.commands.given.insert(name.to_owned(), Some(Box::new(draw)))))

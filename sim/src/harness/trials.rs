@@ -258,7 +258,9 @@ fn other_system(record: &Path) -> Option<String> {
 fn regression(path: &Path, events: u64, shrink: u32) -> Result<Completion, Failed> {
     if let Some(theirs) = other_system(path) {
         let ours = program().name.as_deref().unwrap_or_default();
-        let remedy = format!("if the system was renamed, write `system: {ours:?}` in the record");
+        let remedy = format!(
+            "that is right if another test has that system; if this one was renamed, write `system: {ours:?}` in the record"
+        );
         note(path, &format!("skipped, because it is a record of {theirs:?} and this target tests {ours:?}; {remedy}"));
         return Ok(Completion::ignored());
     }
