@@ -30,7 +30,7 @@ pub mod arena;
 #[cfg_attr(doc, doc(hidden))]
 pub mod run;
 
-#[doc(hidden)]
+#[cfg_attr(doc, doc(hidden))]
 pub mod fault_model;
 
 #[cfg_attr(doc, doc(hidden))]

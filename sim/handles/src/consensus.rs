@@ -10,6 +10,7 @@ use squall_raft::types::{ClusterId, LogId, NodeId};
 
 use super::report::Report;
 use super::roster::Seat;
+use crate::fault_model::checks::damaged_disk;
 use crate::run::sight::{Sight, position};
 use crate::system::{At, Check};
 use crate::systems::raft::{AnyRaft, role_of};
@@ -83,7 +84,7 @@ impl Consensus {
         if let Some(folder) = self.folders[position(at.node)].as_ref().filter(|folder| folder.member != (place, id)) {
             let ((cluster, _), before) = (self.clusters[folder.member.0].name, folder.member.1);
             let found = format!("starts as member {id} of cluster {}, and its folder was that of {before} in {cluster}", name.0);
-            sight.found_by("promises", (!sight.disks.was_damaged(at.node)).then(|| folder.broken(at, &found)));
+            sight.found_by("promises", Some(folder.broken(at, &found)));
             self.vacate(at.node);
         }
         self.folders[position(at.node)].get_or_insert(Folder { member: (place, id), ..Folder::default() });
@@ -177,7 +178,7 @@ impl Folder {
                     _ if index < self.index && !gave_way => {
                         format!("starts with a log up to index {index}, and has promised it up to index {}", self.index)
                     }
-                    _ if !cluster.knows(last, hash) && !sight.disks.was_damaged(at.node) => {
+                    _ if !cluster.knows(last, hash) && !damaged_disk(sight, at.node) => {
                         format!("starts with a log up to index {index} that no member has written")
                     }
                     _ => {

@@ -14,6 +14,7 @@ use squall_raft::types::NodeId;
 use super::Cx;
 use super::calls::{Scale, Swarm};
 use super::hooks::HandleHooks;
+use crate::fault_model::Excuse;
 use crate::plan::Plan;
 use crate::scenario::Nanos;
 use crate::system::Standing;
@@ -63,9 +64,7 @@ impl HandleHooks {
         if let Some(what) = due.iter().find_map(|machine| absence(cx, *machine, leader)).or_else(|| self.life_unmet(cx)) {
             return Some((None, what));
         }
-        // Newer commands are rightly refused until an upgrade is finished, so they are no tries.
-        let too_new = cx.clients.iter().map(|client| client.caller().unreadable).filter(|_| self.life.begins_old());
-        if let Some(kind) = unserved(cx, [TRIES_MIN + too_new.sum::<usize>(), TRIES_MIN]) {
+        if let Some(kind) = unserved(cx, [TRIES_MIN; 2]).filter(|_| !self.waits_for_upgrade(cx)) {
             return Some((None, format!("no {kind} that began after the healing is answered")));
         }
         if let Some(what) = self.system.service.unfinished().filter(|_| self.goal.is_draining) {
@@ -81,6 +80,14 @@ impl HandleHooks {
         let applied = roster.seat(machine).applied;
         let what = format!("node {machine} has applied up to index {applied}, and its leader, node {leader}, has entry {last}");
         Some((Some(Demand::EqualReplicas), what))
+    }
+
+    /// Returns whether the only writes without an answer are newer commands that an unfinished upgrade has refused.
+    fn waits_for_upgrade(&self, cx: &Cx<'_>) -> bool {
+        let too_new: usize = cx.clients.iter().map(|client| client.caller().unreadable).sum();
+        let tried_ns = cx.clients.history().iter().filter(|tried| !tried.input.1).map(|tried| tried.invoked_at).max();
+        unserved(cx, [TRIES_MIN + too_new, TRIES_MIN]).is_none()
+            && cx.excuses(Excuse::UnfinishedUpgrade, self.life.may_refuse_newer(cx, tried_ns.unwrap_or(0)))
     }
 
     /// The machines that must serve. A join may depend on any other machine, so it is due only if all are healthy.

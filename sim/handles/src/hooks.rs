@@ -11,11 +11,11 @@ use super::judge::Judge;
 use super::life::Life;
 use super::report::Reply;
 use super::{Cx, Handles, errands};
+use crate::fault_model::outages::Outages;
 use crate::run::clients::Client;
 use crate::run::faults::actions::Action;
 use crate::scenario::Mark;
 use crate::system::{Hooks, Notice, Proposal, Standing};
-use crate::systems::raft::outages::Outages;
 use crate::systems::squall::operator::rot;
 
 #[derive(Clone)]
@@ -73,6 +73,10 @@ impl Hooks<Handles> for HandleHooks {
 
     fn has_lost_data(&self, cx: &Cx<'_>, node: NodeId) -> bool {
         node.0 > cx.plan.nodes || self.life.is_impostor(node.0)
+    }
+
+    fn can_repair(&self, cx: &Cx<'_>, node: NodeId) -> bool {
+        rot::has_only_damaged_payloads(cx, node)
     }
 
     fn has_enough(&self, cx: &Cx<'_>, quorum: &[NodeId]) -> bool {

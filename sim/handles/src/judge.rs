@@ -44,6 +44,11 @@ impl Judge {
         }
     }
 
+    /// The last committed members of the main cluster.
+    pub fn members(&self) -> Option<&squall_raft::membership::Configuration> {
+        self.life.members()
+    }
+
     /// Takes an event that is no routine of the network, a disk or a client. The checks see the roster as it is after the event.
     #[inline(never)]
     fn follow(&mut self, at_ns: u64, number: u64, event: &WorldEvent<'_, Program>) {

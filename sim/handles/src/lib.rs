@@ -40,7 +40,7 @@ mod view;
 use std::sync::{Arc, LazyLock};
 
 use squall_checkers::model::Model;
-use squall_core::{arena, clock, disk, run, runner, system, systems, world};
+use squall_core::{arena, disk, fault_model, run, runner, system, systems, world};
 use squall_entropy as entropy;
 use squall_language::{extras, plan, scenario};
 use squall_raft::types::NodeId;
@@ -89,11 +89,18 @@ pub struct Handles {
     pub service: Arc<dyn Service>,
 }
 
+impl Default for Handles {
+    /// The members run the bundled key-value store.
+    fn default() -> Self {
+        Self { service: Arc::new(store::Stores) }
+    }
+}
+
 /// Handles with the bundled key-value store.
 #[must_use]
 #[inline(never)] // Otherwise each caller would compile the runs again, at its own level of optimisation.
 pub fn key_value() -> &'static dyn AnySystem {
-    static HANDLES: LazyLock<Handles> = LazyLock::new(|| Handles { service: Arc::new(store::Stores) });
+    static HANDLES: LazyLock<Handles> = LazyLock::new(Handles::default);
     &*HANDLES
 }
 

@@ -1,7 +1,7 @@
 //! Outages of handles: a healthy quorum must answer a write that one of its members or a `ClusterClient` was asked for.
 //!
 //! The judge sets no alarm and makes no call, so it cannot change a run. Not here: the healthy quorum
-//! ([`crate::systems::raft::outages`]), and the demands after the healing ([`super::demands`]).
+//! ([`crate::fault_model::outages`]), and the demands after the healing ([`super::demands`]).
 
 use squall_raft::types::NodeId;
 
@@ -9,9 +9,10 @@ use super::calls::Scale;
 use super::demands::transfer_ns;
 use super::hooks::HandleHooks;
 use super::{Cx, outside};
+use crate::fault_model::Excuse;
+use crate::fault_model::outages::{Outage, Outages};
 use crate::plan::Plan;
 use crate::scenario::What;
-use crate::systems::raft::outages::{Outage, Outages};
 
 /// Handles get this time more than bare nodes, because they give a half-open connection up only after such a silence.
 const SILENCE_NS: u64 = 3_000_000_000;
@@ -26,13 +27,16 @@ impl HandleHooks {
     pub(super) fn judge_outage(&mut self, cx: &mut Cx<'_>) {
         let (span_ns, before) = self.outages.look(cx.now_ns());
         let writes = cx.judge.calls.take_writes();
-        let is_judged = self.outages.is_stated() || cx.is_in_safety_phase() && !may_have_backlog(cx);
-        if !is_judged || !self.life.is_at_rest(cx) {
+        if !self.outages.is_stated() && !cx.is_in_safety_phase() {
             return;
         }
         if writes.is_answered {
             let has_quorum = self.outages.awaits_quorum(cx) && self.healthy_quorum(cx, &|_| true).is_some();
             return self.outages.served(cx, has_quorum);
+        }
+
+        if self.outages.excuses(cx, Excuse::OutageDuringBacklog, !self.outages.is_stated() && may_have_backlog(cx)) {
+            return;
         }
 
         let went_on = before.and_then(|outage| {
@@ -46,7 +50,8 @@ impl HandleHooks {
     }
 
     fn healthy_quorum(&self, cx: &Cx<'_>, is_meant: &dyn Fn(NodeId) -> bool) -> Option<Vec<NodeId>> {
-        if is_in_force(cx, |what| matches!(what, What::Defect { .. })) {
+        let has_defect = is_in_force(cx, |what| matches!(what, What::Defect { .. }));
+        if self.outages.excuses(cx, Excuse::OutageDuringMaintenance, has_defect || !self.life.is_at_rest(cx)) {
             return None;
         }
         let roster = &cx.judge.roster;

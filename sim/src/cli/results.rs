@@ -1,5 +1,7 @@
 //! The results of a campaign by scenario, for its summary, its JSON, its JUnit file and a user's tests alike.
 
+use squall_core::fault_model::{Excuse, Waives};
+
 use crate::campaign::sweep::{Details, Named, RUNS_FOR_MARKS, Report, Tally};
 use crate::campaign::vacuity::{SEARCHED_RUNS_MAX, missing_premises};
 use crate::campaign::verdict::Verdict;
@@ -61,10 +63,12 @@ impl Results<'_> {
     }
 }
 
-/// Says what some runs have judged, and what they have excused.
+/// Says what some runs have judged, and what they have excused. Only JSON has the withheld faults, which most runs have.
 pub(crate) fn describe_account(judged: &Counts, excused: &Counts) -> String {
     let list = |counts: &Counts| Vec::from_iter(counts.iter().map(|(name, count)| format!("{name} {count}"))).join(", ");
     let judged = if judged.is_empty() { "only that nothing failed".to_owned() } else { list(judged) };
-    let excused = if excused.is_empty() { String::new() } else { format!("runs with an excuse: {}\n", list(excused)) };
+    let mut excused = excused.clone();
+    excused.retain(|name, _| Excuse::ALL.iter().all(|it| it.name() != name || it.waives() != Waives::Fault));
+    let excused = if excused.is_empty() { String::new() } else { format!("runs with an excuse: {}\n", list(&excused)) };
     format!("judged: {judged}\n{excused}")
 }

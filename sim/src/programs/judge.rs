@@ -189,7 +189,7 @@ impl Judge {
             _ => (!error.is_assertion()).then_some(Excuse::ClientError),
         };
         match excuse {
-            Some(excuse) => self.sight.excuses.note(excuse),
+            Some(excuse) => _ = self.sight.excuses.grant(excuse, true),
             None => self.fail(who, "panics", Property::Panic, &error.words()),
         }
         self.process(who).error = Some(error);
@@ -273,7 +273,7 @@ impl Judge {
 
         let lines = self.processes.remove(&who).unwrap_or_default().lines;
         let failure = excuse.map(|_| (format!("{} {what}", self.name(who)), lines.into()));
-        excuse.into_iter().for_each(|excuse| self.sight.excuses.note(excuse));
+        excuse.into_iter().for_each(|excuse| _ = self.sight.excuses.grant(excuse, true));
         if matches!(excuse, Some(Excuse::ClientError | Excuse::AllowedExit)) {
             self.last_failure.clone_from(&failure);
         }

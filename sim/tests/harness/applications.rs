@@ -3,8 +3,12 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use squall_raft::applier::StateMachine;
+use squall_raft::applier::snapshot::{Part, RestoreError};
 use squall_raft::server::env::Env;
+use squall_raft::server::handle::Replicated;
 use squall_raft::{Applying, Consistency, Failure, Machine, Raft};
 use squall_sim::{Context, Sim, Storm};
 
@@ -41,6 +45,55 @@ impl<const VERSION: u32> Machine for Total<VERSION> {
         if mistake() == "tokio" {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
+    }
+}
+
+/// A database without a state.
+#[derive(Clone)]
+struct Database;
+
+impl StateMachine for Database {
+    fn apply(&mut self, _: &[u8]) -> Bytes {
+        "done".into()
+    }
+
+    fn query(&self, _: &[u8]) -> Bytes {
+        Bytes::new()
+    }
+
+    fn digest(&self) -> u64 {
+        0
+    }
+
+    fn save(&self, _: Option<&[u8]>) -> Option<Part> {
+        (mistake() != "unsaved").then(|| Part { bytes: "empty".into(), next: None })
+    }
+
+    fn restore(&mut self, _: &[u8]) -> Result<(), RestoreError> {
+        Ok(())
+    }
+}
+
+impl Replicated for Database {
+    type Command = u8;
+    type Answer = ();
+    type State = Self;
+    type Inner = Self;
+
+    fn encode(command: u8) -> Result<Bytes, Failure> {
+        Ok(vec![command].into())
+    }
+
+    fn can_read(_: &[u8]) -> bool {
+        mistake() != "unreadable"
+    }
+
+    fn decode(answer: Bytes) -> Result<(), String> {
+        if answer.is_empty() { Err("it is no query".to_owned()) } else { Ok(()) }
+    }
+
+    fn state(inner: &Self) -> Option<&Self> {
+        Some(inner)
     }
 }
 
@@ -97,6 +150,12 @@ pub fn main(system: &str) -> ExitCode {
                     if matches!(it, Command::Count) { careless(raft, it, cx).await } else { Err(Failure::Stopped) }
                 },
             )
+            .main(),
+        "app-database" => Storm::<Database>::on_disk("database", |_| Ok::<_, String>(Database)).main(),
+        "app-task" => total
+            .task("Sweep", async |_, _| Err(Failure::Stopped))
+            .rule("swept", |_: &[u8]| false)
+            .client("Wait", async |_, _| std::future::pending().await)
             .main(),
         "app-total" => total.main(),
         "app-bare" => total.bare_nodes().main(),

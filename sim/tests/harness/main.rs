@@ -414,6 +414,8 @@ fn main() -> ExitCode {
         verdicts::each_impossible_demand_fails_or_is_named,
         verdicts::tests_warn_of_an_unjudged_demand_and_fail_if_they_are_strict,
         verdicts::a_campaign_without_an_answer_or_with_a_useless_client_is_vacuous,
+        verdicts::a_full_volume_excuses_only_the_snapshots_of_its_own_node,
+        verdicts::only_an_unfinished_upgrade_excuses_refused_commands,
         verdicts::the_healing_finishes_an_upgrade,
     ];
     // Two tests mostly wait for a limit. This runner does not read the variable that lets others run meanwhile.

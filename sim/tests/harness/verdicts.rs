@@ -36,6 +36,10 @@ pub fn a_campaign_without_an_answer_or_with_a_useless_client_is_vacuous() {
     package.scenario("");
     has(&package.run(("app-useless", ""), "", 101), &[r#"the client "Audit" failed each time"#]);
     has(&package.run(("app-unwritable", ""), "", 101), &["the writes of the service failed each time"]);
+    has(
+        &package.run(("app-task", ""), "", 0),
+        &["client_error (task Sweep) 2", r#"not judged: the client "Wait" after"#, r#"the rule "swept""#],
+    );
     package.scenario("operations: (Add: 1),");
     package.run(SOUND, "", 0);
 }
@@ -48,4 +52,23 @@ pub fn the_healing_finishes_an_upgrade() {
     ));
     let said = package.run(("app-upgrade", ""), "squall run --seed 1", 0);
     assert!(said.contains("upgrade_completed ") && !said.contains("upgrade_completed 0"), "{said}");
+}
+
+pub fn a_full_volume_excuses_only_the_snapshots_of_its_own_node() {
+    let package = Package::new("spoilt-volume", "");
+    for (full, code, words) in [("All", 0, "spoilt_volume 1"), ("Node(2)", 12, "takes no snapshot")] {
+        let fault = format!(r#"(when: At("1ms"), what: Defect(who: {full}, kind: FullVolume))"#);
+        package.write(&scenario("engine: (snapshot_entries: 20)", &format!(r#"(when: At("0s"), what: Deploy()), {fault}"#)));
+        has(&package.run(("app-database", "unsaved"), "squall run --seed 1 --shrink 0", code), &[words]);
+    }
+}
+
+pub fn only_an_unfinished_upgrade_excuses_refused_commands() {
+    let package = Package::new("refused-commands", "");
+    for (stays_down, code, words) in [(true, 15, "unfinished_upgrade 1"), (false, 11, "no write that began after the healing")] {
+        let kill = format!(r#"(when: At("2s"), permanent: {stays_down}, what: Kill(Node(3)))"#);
+        let faults = format!(r#"(when: At("0s"), what: Deploy()), {kill}, (when: At("2500ms"), what: Upgrade(All))"#);
+        package.write(&scenario("expect: Pass", &faults));
+        has(&package.run(("app-database", "unreadable"), "squall run --seed 1 --shrink 0", code), &[words]);
+    }
 }

@@ -9,6 +9,7 @@ mod crashpoints;
 mod determinism;
 mod disk_conformance;
 mod driver;
+mod excuses;
 mod light_snapshots;
 mod link_faults;
 mod liveness;

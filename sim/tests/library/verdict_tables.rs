@@ -1,11 +1,10 @@
-//! The tables of `docs/verdicts.md` are those of the code. `UPDATE=1 cargo test --test library verdict_tables` writes them.
+//! The tables of `docs/verdicts.md` and `docs/fault-model.md` are those of the code.
+//! `UPDATE=1 cargo test --test library verdict_tables` writes them.
 
 use squall_checkers::violation::Property;
-use squall_core::fault_model::Excuse;
+use squall_core::fault_model::{Excuse, Waives};
 use squall_core::system::SystemKind;
 use squall_sim::scenario::{Capability, Mark};
-
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/verdicts.md");
 
 type Cells = [String; SystemKind::ALL.len()];
 
@@ -44,21 +43,27 @@ fn kinds() -> String {
     Vec::from_iter(rows.iter().map(|(title, cells)| format!("| {title} | {} |", cells.join(" | ")))).join("\n")
 }
 
-fn excuses() -> String {
-    let rows = Excuse::ALL.iter().map(|(_, name, reason)| format!("\n| `{name}` | {reason} |"));
-    format!("| excuse | reason |\n| --- | --- |{}", String::from_iter(rows))
+fn excuses(head: &str, waives: Waives) -> String {
+    let rows = Excuse::ALL.iter().filter(|it| it.waives() == waives).map(|it| format!("\n| `{}` | {} |", it.name(), it.reason()));
+    format!("| excuse | {head} |\n| --- | --- |{}", String::from_iter(rows))
 }
 
 #[test]
-fn the_page_has_the_tables_of_the_code() {
-    let mut page = std::fs::read_to_string(PAGE).expect("the page");
-    for (head, table) in [("| subject |", kinds()), ("| excuse |", excuses())] {
+fn the_pages_have_the_tables_of_the_code() {
+    let tables = [
+        ("verdicts", kinds()),
+        ("fault-model", excuses("why the fault is withheld", Waives::Fault)),
+        ("fault-model", excuses("why progress may wait", Waives::Progress)),
+        ("fault-model", excuses("why the run does not fail", Waives::Check)),
+    ];
+    for (name, table) in tables {
+        let path = format!("{}/docs/{name}.md", env!("CARGO_MANIFEST_DIR"));
+        let (page, head) = (std::fs::read_to_string(&path).expect("the page"), table.lines().next().expect("a head"));
         let found = page.split("\n\n").find(|paragraph| paragraph.starts_with(head)).expect(head);
         if std::env::var_os("UPDATE").is_none() {
             assert_eq!(found, table, "`UPDATE=1` writes the table anew");
         } else {
-            page = page.replace(found, &table);
-            std::fs::write(PAGE, &page).expect("the page");
+            std::fs::write(path, page.replace(found, &table)).expect("the page");
         }
     }
 }

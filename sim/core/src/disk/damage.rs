@@ -7,6 +7,7 @@
 //!
 //! Not here: the choice of the affected operations (`fault`).
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -14,7 +15,7 @@ use squall_raft::process::{DiskError, FileName};
 
 use super::directory::FileId;
 use super::file::{Edit, File, Hold, Pending};
-use super::{Disk, Draw, FaultOutcome, SECTOR, Stamp};
+use super::{Content, Disk, Draw, FaultOutcome, SECTOR, Stamp};
 use crate::entropy::v1::below;
 
 use super::device::Field;
@@ -39,6 +40,30 @@ impl Disk {
     #[must_use]
     pub fn has_rotted(&self, name: &FileName) -> bool {
         self.file(name).is_ok_and(|file| !file.is_intact())
+    }
+
+    /// Returns whether all promised files are there with their lengths, and each damaged byte lies in a place that `places` names
+    /// for its file. That function gets the content without the damage.
+    pub(crate) fn is_damaged_only_in(&self, places: impl Fn(&FileName, &Content) -> Vec<Range<u64>>) -> bool {
+        let is_confined = |name: &FileName, file: &File| {
+            let (mut seen, due) = (file.seen(), file.due());
+            let has_its_length = seen.len() == due.len();
+            for place in places(name, &due) {
+                let mut bytes = vec![0; usize::try_from(place.end - place.start).unwrap_or_default()];
+                due.read(place.start, &mut bytes);
+                seen.write(place.start, &bytes);
+            }
+            has_its_length && seen.same(&due)
+        };
+        self.folder.due().iter().all(|(name, id)| {
+            let file = self.files[id.at()].as_deref();
+            self.folder.live.get(name) == Some(id) && file.is_none_or(|file| file.is_intact() || is_confined(name, file))
+        })
+    }
+
+    /// True if a failed sync has dropped a change of the folder that processes still see.
+    pub(crate) fn has_forgotten_name(&self) -> bool {
+        self.folder.changes.iter().any(|change| change.hold == Hold::Forgotten)
     }
 
     /// True if all promised files are gone, names included.

@@ -11,7 +11,16 @@ use crate::entropy::v1::mix;
 
 /// A simulated folder that knows what was synced. Clones share the files.
 #[derive(Clone, Debug, Default)]
-pub struct Volume(Arc<Mutex<(Disk, Stamp)>>);
+pub struct Volume(Arc<Mutex<Content>>);
+
+#[derive(Clone, Debug, Default)]
+struct Content {
+    disk: Disk,
+    stamp: Stamp,
+    /// True if a fault has filled it since the last power loss.
+    was_filled: bool,
+    has_rotted: bool,
+}
 
 impl Volume {
     /// An empty folder.
@@ -30,19 +39,22 @@ impl Volume {
     #[must_use]
     pub fn after_power_loss(&self, seed: u64) -> Self {
         let (copy, key) = (self.after_kill(), mix(seed, 0, 0, 0, 0));
-        copy.content().0.lose_power(key, &|stamp, sector, field| device::draw(key, stamp, sector, field));
-        copy
+        let Content { disk, was_filled, .. } = &mut *copy.content();
+        disk.lose_power(key, &|stamp, sector, field| device::draw(key, stamp, sector, field));
+        *was_filled &= disk.capacity_bytes.is_some();
+        copy.clone()
     }
 
     /// Limits the total length of all files. `None` lifts the limit.
     pub fn set_capacity(&self, bytes: Option<u64>) {
-        self.content().0.capacity_bytes = bytes;
+        self.content().disk.capacity_bytes = bytes;
     }
 
     /// Leaves room for so many more bytes.
     #[doc(hidden)]
     pub fn fill(&self, free_bytes: u64) {
-        let disk = &mut self.content().0;
+        let Content { disk, was_filled, .. } = &mut *self.content();
+        *was_filled = true;
         disk.capacity_bytes = Some(disk.used_bytes() + free_bytes);
     }
 
@@ -61,23 +73,31 @@ impl Volume {
         let (file, bytes, at) = places.nth(below(places.clone().count()))?;
         let (len, bit) = (1 + below(2) * below(512), 1 << below(8));
         let bytes = bytes[at..].iter().take(len).map(|byte| byte ^ bit).collect();
+        self.content().has_rotted = true;
         self.execute(&DiskOp::WriteSync { file: file.clone(), offset: at as u64, bytes }).ok().map(drop)
     }
 
-    fn content(&self) -> MutexGuard<'_, (Disk, Stamp)> {
+    /// See [`Excuse::SpoiltVolume`](crate::fault_model::Excuse::SpoiltVolume).
+    #[doc(hidden)]
+    pub fn is_spoilt(&self) -> bool {
+        let content = self.content();
+        content.was_filled || content.has_rotted
+    }
+
+    fn content(&self) -> MutexGuard<'_, Content> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl files::Disk for Volume {
     fn execute(&mut self, op: &DiskOp) -> Result<DiskReply, DiskError> {
-        let (disk, stamp) = &mut *self.content();
+        let Content { disk, stamp, .. } = &mut *self.content();
         stamp.ordinal += 1;
         disk.execute(op, *stamp)
     }
 
     fn room(&self) -> Option<(u64, u64)> {
-        let disk = &self.content().0;
+        let disk = &self.content().disk;
         disk.capacity_bytes.map(|all| (all.saturating_sub(disk.used_bytes()), all))
     }
 }

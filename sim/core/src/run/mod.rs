@@ -281,6 +281,12 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         &self.arena
     }
 
+    /// The arena and the judge, for tests that plant a bug behind the back of the faults.
+    #[doc(hidden)]
+    pub const fn tamper(&mut self) -> (&mut A, &mut S::Judge) {
+        (&mut self.arena, &mut self.judge)
+    }
+
     /// Gives the arena up, for tests that go on without the run.
     #[cfg(all(test, madsim))]
     pub(crate) fn into_arena(self) -> A {

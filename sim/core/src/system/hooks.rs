@@ -91,6 +91,11 @@ pub trait Hooks<S: System>: Clone {
         false
     }
 
+    /// Returns whether the damage of a node's disk is of a kind that its peers repair.
+    fn can_repair(&self, cx: &Context<'_, S>, node: NodeId) -> bool {
+        false
+    }
+
     /// Returns whether nothing can be demanded of a node, though no fault holds it back.
     fn is_excused(&self, cx: &Context<'_, S>, node: NodeId) -> bool {
         false

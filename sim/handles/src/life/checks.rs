@@ -16,10 +16,12 @@ use super::members::place_in;
 use super::news::News;
 use super::recovery::Recovery;
 use super::site::{NEW, Place};
-use super::{Life, SECOND_NS, calm_despite, calm_ns, id_of};
+use super::{Life, SECOND_NS, id_of};
 use crate::Cx;
 use crate::calls::Scale;
 use crate::disk::Disk;
+use crate::fault_model::Excuse;
+use crate::fault_model::calm::{calm_despite, has_clock_jumped, recent_fault, recent_fault_despite, silent_member};
 use crate::report::Exit;
 use crate::scenario::{Family, Join, Mark, Nanos, What};
 
@@ -29,23 +31,11 @@ const RESTART_NS: u64 = 0;
 const IMPOSTOR_NS: u64 = SECOND_NS;
 const REMOVED_NS: u64 = 8 * SECOND_NS;
 
-/// A join replaces a listed voter after 10 s of silence, on a clock that may be a fifth too fast.
-const SILENCE_NS: u64 = 8 * SECOND_NS;
-
 pub(super) fn fail(cx: &mut Cx<'_>, check: &str, message: String) {
     if cx.has_checks() {
         let property = if check == "one-cluster" { Property::ElectionSafety } else { Property::Recoverability };
         cx.fail(check, Violation::new(property, message));
     }
-}
-
-fn has_clock_jumped(cx: &Cx<'_>) -> bool {
-    cx.faults().struck.iter().any(|struck| matches!(cx.plan.faults[struck.fault].what, What::ClockJump { .. }))
-}
-
-/// Returns whether a fault may have kept a member silent for long.
-pub(super) fn may_be_silent(cx: &Cx<'_>) -> bool {
-    has_clock_jumped(cx) || cx.faults().struck.first().is_some_and(|it| it.at_ns + SILENCE_NS <= cx.now_ns())
 }
 
 pub(super) const fn is_crash(what: &What) -> bool {
@@ -143,6 +133,12 @@ impl Life {
         self.site.all().find(|machine| id_of(cx, *machine) == Some(id))
     }
 
+    /// The time for which the operator has left the process of a machine running, at its address.
+    fn in_service_ns(&self, cx: &Cx<'_>, machine: u64) -> u64 {
+        let is_in_service = !cx.is_down(NodeId(machine)) && self.is_at_rest(cx);
+        self.machine(machine).started_ns.filter(|_| is_in_service).map_or(0, |at_ns| cx.now_ns() - at_ns)
+    }
+
     /// Demands a cause for each part of a leader's change.
     fn changed(&mut self, cx: &mut Cx<'_>, leader: u64, before: &Configuration, after: &Configuration) {
         self.changes.voters_max = self.changes.voters_max.max(after.members().len() - after.learners().len());
@@ -168,7 +164,9 @@ impl Life {
                 _ if was == Place::Off && holder.is_some_and(|it| self.is_too_old_for(cx, it, leader)) => {
                     "its program is too old"
                 }
-                (Place::Off, _) if is_whole && !may_be_silent(cx) => "it has its folder, and was not silent for long",
+                (Place::Off, _) if is_whole && !silent_member(cx, holder.map_or(0, |it| self.in_service_ns(cx, it))) => {
+                    "it has its folder, and was not silent for long"
+                }
                 (Place::Voter | Place::Learner, Some(slot)) if slot.is_manual => "it must wait until it is added",
                 (Place::Voter, Some(slot)) if slot.place == Place::Learner => "it must stay a learner",
                 _ => {
@@ -194,7 +192,7 @@ impl Life {
             .machine(machine)
             .started_ns
             .is_none_or(|at_ns| Some(at_ns) >= self.machine(impostor).started_ns || at_ns + SECOND_NS < cx.now_ns());
-        if is_member && is_settled && calm_despite(cx, &|what, _| is_crash(what)) > SECOND_NS / 2 {
+        if is_member && is_settled && !recent_fault_despite(cx, SECOND_NS / 2, &|what, _| is_crash(what)) {
             fail(cx, "stops", format!("node {machine} admits node {impostor}, which runs with an older copy of its folder"));
         }
     }
@@ -217,7 +215,7 @@ impl Life {
         let has_heir = job.machines[0] == machine && self.site.voters().len() > 1 && self.site.voters().iter().all(is_settled);
         let is_alone = !matches!(cx.plan.faults[job.fault as usize].what, What::Move { .. });
         let has_led = self.machine(machine).led_term == Some(cx.judge.roster.seat(machine).term);
-        if has_led && has_heir && is_alone && calm_ns(cx) > cx.now_ns() - since_ns + SECOND_NS {
+        if has_led && has_heir && is_alone && !recent_fault(cx, cx.now_ns() - since_ns + SECOND_NS) {
             fail(cx, "stops", format!("node {machine} has ended after `shutdown`, and has not handed its leadership over"));
         }
     }
@@ -272,6 +270,8 @@ impl Life {
                 return false;
             }
         };
+        let is_ordered = matches!(mark, Mark::MemberShutDown | Mark::RemovedMemberStopped);
+        cx.excuses(if mark == Mark::ImpostorHalted { Excuse::Impostor } else { Excuse::RefusedMember }, !is_ordered);
         if is_too_old {
             (self.site.slot_mut(machine).version, self.site.is_upgraded) = (NEW, true);
         }
@@ -305,18 +305,19 @@ impl Life {
             let state = self.machine(machine);
             let Some(recovered_ns) = state.recovered_ns.filter(|_| !cx.is_down(NodeId(machine))) else { continue };
             let is_elsewhere = |what: &What, nodes: &[u64]| what.family() == Family::Network || !nodes.contains(&machine);
-            let (check, what, since_ns, within_ns, calm_ns) = match (state.folder.kind, state.folder.removed_ns) {
-                (Kind::Impostor, _) => ("stops", "runs with an older copy of its folder", 0, IMPOSTOR_NS, calm_ns(cx)),
+            let (check, what, since_ns, within_ns, is_local) = match (state.folder.kind, state.folder.removed_ns) {
+                (Kind::Impostor, _) => ("stops", "runs with an older copy of its folder", 0, IMPOSTOR_NS, false),
                 (Kind::Joined, Some(removed_ns)) if !state.launch.keep_running => {
-                    ("stops", "runs as a removed member", removed_ns, REMOVED_NS, calm_ns(cx))
+                    ("stops", "runs as a removed member", removed_ns, REMOVED_NS, false)
                 }
                 (Kind::Joined, _) if !cx.judge.roster.seat(machine).serves => {
-                    ("starts", "has read its log, and its restart waits", 0, RESTART_NS, calm_despite(cx, &is_elsewhere))
+                    ("starts", "has read its log, and its restart waits", 0, RESTART_NS, true)
                 }
                 _ => continue,
             };
             let within_ns = Scale::of(cx.plan).ns(within_ns) + 2 * cx.plan.engine.election_timeout.high.0;
-            if calm_ns.min(cx.now_ns() - since_ns.max(recovered_ns)) > within_ns {
+            let is_overdue = cx.now_ns() - since_ns.max(recovered_ns) > within_ns;
+            if is_overdue && !recent_fault_despite(cx, within_ns, &|what, nodes| is_local && is_elsewhere(what, nodes)) {
                 fail(cx, check, format!("node {machine} {what} for more than {}", Nanos(within_ns)));
             }
         }

@@ -13,7 +13,10 @@ use super::jobs::{Job, Stage};
 use super::members::place_in;
 use super::site::Place;
 use super::{LOOK_NS, Life, id_of};
+use crate::calls::Scale;
 use crate::disk::{Disk, DiskFault, SlipKind};
+use crate::fault_model::Excuse;
+use crate::fault_model::calm::calm_ns;
 use crate::roster::Seat;
 use crate::run::atlas;
 use crate::run::faults::actions::Slip;
@@ -21,6 +24,9 @@ use crate::scenario::{Mark, Nanos, What};
 use crate::systems::squall::operator::slips::identity_files;
 use crate::systems::squall::operator::tail::Tail;
 use crate::{Cx, demands};
+
+/// Members have replaced the connections that a fault has left half open after this time.
+const RECONNECT_NS: u64 = 4 * super::SECOND_NS;
 
 /// The operator's knowledge of a folder.
 #[derive(Clone, Copy, Default)]
@@ -122,8 +128,8 @@ impl Life {
 
     /// Returns whether a disk fault may happen now.
     pub(super) fn admits(&self, cx: &Cx<'_>, fault: &DiskFault) -> bool {
-        atlas::class(fault) == atlas::Class::Transient
-            || self.unfinished(cx).is_none() && self.machines.iter().all(|machine| machine.slips.is_idle())
+        let is_busy = || self.unfinished(cx).is_some() || self.machines.iter().any(|machine| !machine.slips.is_idle());
+        atlas::class(fault) == atlas::Class::Transient || !cx.excuses(Excuse::BusyOperator, is_busy())
     }
 
     /// Stops a machine, and moves its folder aside for ever. It may have missed an upgrade, so it gets the newest program.
@@ -221,7 +227,9 @@ impl Life {
         }
         for (fault, slip, copy) in std::mem::take(&mut self.machine_mut(machine).slips.waiting) {
             let original = self.machine_mut(machine).slips.aside.take_if(|(of, ..)| *of == fault).map(|(_, disk, _)| disk);
-            let may_lose = self.admits(cx, &DiskFault::Wipe) && !is_damaged(cx, machine) && is_spare(cx, machine);
+            let may_lose = self.admits(cx, &DiskFault::Wipe)
+                && !is_damaged(cx, machine)
+                && !cx.excuses(Excuse::LastIntactQuorum, !is_spare(cx, machine));
             let (kind, copy) = match slip {
                 Slip::Original => (SlipKind::Original, original),
                 Slip::Clone(_) => (SlipKind::Clone, copy),
@@ -238,6 +246,7 @@ impl Life {
                     cx.slipped(NodeId(machine), fault, kind, true);
                 }
                 _ => {
+                    cx.excuses(Excuse::UndetectableMistake, may_lose);
                     cx.tried(fault, false);
                     continue;
                 }
@@ -258,15 +267,25 @@ impl Life {
         let remembers = |other: u64| {
             !is_damaged(cx, other) && memory(cx, other, member).is_some_and(|(batches, _)| batches > tail.number() + 1)
         };
-        !may_have_forgotten(cx) && self.site.wanted().into_iter().filter(|other| *other != machine).all(remembers)
+        !cx.excuses(Excuse::LostMemory, may_have_forgotten(cx))
+            && self.site.wanted().into_iter().filter(|other| *other != machine).all(remembers)
     }
 
-    /// Slips happen only if members remember each other, so a run without faults checks that they do.
+    /// Slips happen only if members remember each other, so each calm time checks that they do.
     pub(super) fn check_memories(&mut self, cx: &mut Cx<'_>) {
         let span_ns = (4 * cx.plan.engine.election_timeout.high.0).next_multiple_of(LOOK_NS);
-        if cx.plan.faults.len() > 1 || !cx.now_ns().is_multiple_of(span_ns) || super::calm_ns(cx) == 0 || !self.is_whole(cx) {
+        let is_steady = |machine: &u64| self.machine(*machine).served_ns.is_some_and(|at_ns| at_ns + span_ns <= cx.now_ns());
+        let is_calm = || match cx.plan.faults.len() {
+            1 => calm_ns(cx) > 0,
+            _ => calm_ns(cx) > Scale::of(cx.plan).ns(RECONNECT_NS) && self.site.voters().iter().all(is_steady),
+        };
+        if !cx.now_ns().is_multiple_of(span_ns) {
             return;
         }
+        if !is_calm() || !self.is_whole(cx) {
+            return self.machines.iter_mut().for_each(|machine| machine.folder.committed = 0);
+        }
+
         for machine in self.site.voters() {
             let due = std::mem::replace(&mut self.machine_mut(machine).folder.committed, cx.judge.roster.seat(machine).commit);
             let (Some(node), Some(members)) = (id_of(cx, machine), cx.judge.life.members()) else { continue };
@@ -282,7 +301,8 @@ impl Life {
     pub(super) fn displace(&mut self, cx: &mut Cx<'_>, job: &Job, is_stranger: bool) -> bool {
         let is_guarded = !is_stranger && self.site.settings.found_once && job.machines == self.site.wanted();
         let machines = if is_guarded { &job.machines[..] } else { &job.machines[..1] };
-        if if is_stranger { self.site.wanted().len() < 2 } else { !is_guarded && !is_spare(cx, machines[0]) } {
+        let is_noticed = if is_stranger { self.site.wanted().len() > 1 } else { is_guarded || is_spare(cx, machines[0]) };
+        if cx.excuses(Excuse::UndetectableMistake, !is_noticed) {
             return false;
         }
         for &machine in machines {

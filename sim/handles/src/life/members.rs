@@ -6,12 +6,13 @@ use squall_raft::membership::{Change, Configuration};
 use squall_raft::server::cluster::Who;
 use squall_raft::types::NodeId;
 
-use super::checks::{fail, may_be_silent};
+use super::checks::fail;
 use super::folders::Kind;
 use super::jobs::Stage;
 use super::orders::{Answer, Call, Order, Reply};
 use super::site::{Place, Slot};
 use super::{Life, id_of};
+use crate::fault_model::calm::may_have_been_silent;
 use crate::report::Request;
 use crate::{Cx, outside};
 
@@ -166,7 +167,8 @@ impl Life {
         };
         let is_reached = cx.judge.life.members().is_some_and(|now| goal.iter().all(|(id, place)| place_in(now, *id) == *place));
         // A leader may have removed the same member as a surplus voter.
-        let may_be_surplus = self.site.settings.counts_voters && may_be_silent(cx) && matches!(goal[..], [(_, Place::Off)]);
+        let may_be_surplus =
+            self.site.settings.counts_voters && may_have_been_silent(cx) && matches!(goal[..], [(_, Place::Off)]);
         let what = match &reply.result {
             Some(Ok(Answer::Backup(backup))) => return self.keep_backup(cx, backup),
             Some(Ok(Answer::Member(id))) if *id != goal[0].0 => format!("has returned member {id}, and meant {}", goal[0].0),

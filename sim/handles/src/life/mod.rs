@@ -47,10 +47,11 @@ use super::host::Directory;
 use super::service::Service;
 use super::{Cx, report};
 use crate::entropy::{Entropy, Owner, Stream};
+use crate::fault_model::Excuse;
 use crate::plan::Plan;
 use crate::run::faults::actions::Action;
 use crate::run::sight::position;
-use crate::scenario::{Defect, Family, What};
+use crate::scenario::What;
 use crate::system::{Notice, Proposal};
 
 /// The kinds of the alarms for the operator's next look, and for starts between two looks.
@@ -128,6 +129,7 @@ impl HandleHooks {
             Notice::FaultActs(action) => life.waiting.extend(Job::of(action)),
             Notice::Answered(_, report::Reply::Order(reply)) => life.answered(cx, reply),
             Notice::Heals => {
+                cx.excuses(Excuse::BusyOperator, !life.waiting.is_empty());
                 life.waiting.clear();
                 life.finish_recovery(cx);
                 // The run is about to send the clients to its core, which has the machines that are off, too.
@@ -284,38 +286,4 @@ impl Life {
 /// The member whose folder a machine has shown last.
 fn id_of(cx: &Cx<'_>, machine: u64) -> Option<NodeId> {
     cx.judge.roster.seat(machine).member.map(|(_, id)| id)
-}
-
-/// The time for which no fault has disturbed anything. It stays 0 if the baseline is too rough for any promise about times.
-fn calm_ns(cx: &Cx<'_>) -> u64 {
-    calm_despite(cx, &|_, _| false)
-}
-
-/// Like [`calm_ns`], but without the faults that do no harm at the nodes which they have hit.
-fn calm_despite(cx: &Cx<'_>, is_harmless: &dyn Fn(&What, &[u64]) -> bool) -> u64 {
-    let Plan { network, disk, engine, faults, .. } = cx.plan;
-    let step_ns = network.latency.high.0 + disk.write.high.0 + disk.fsync.high.0 + 10 * engine.apply_time.high.0;
-    if network.loss_ppm + network.reorder_ppm + disk.slow_ppm > 0
-        || step_ns > engine.election_timeout.low.0.min(SECOND_NS / 5) / 10
-    {
-        return 0;
-    }
-    let ends = cx.faults().struck.iter().map(|struck| match &faults[struck.fault].what {
-        what if what.family() == Family::Operator || is_harmless(what, &struck.nodes) => 0,
-        What::CloneMachine { .. } | What::CutClients(_) => 0,
-        What::Defect { kind, .. }
-            if !matches!(kind, Defect::Panics | Defect::Hangs | Defect::FullVolume | Defect::RottenVolume) =>
-        {
-            0
-        }
-        // These take effect at any later time.
-        What::Message { .. } | What::Bandwidth { .. } | What::BitRot { .. } | What::RotAt { .. } | What::Misdirect { .. } => {
-            u64::MAX
-        }
-        What::Link { latency: Some(span), .. }
-        | What::Messages { latency: Some(span), .. }
-        | What::SlowFsync { fsync: span, .. } => struck.ends_ns.saturating_add(span.high.0),
-        _ => struck.ends_ns,
-    });
-    cx.now_ns().saturating_sub(ends.max().unwrap_or(0))
 }

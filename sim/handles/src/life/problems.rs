@@ -9,9 +9,11 @@ use squall_raft::{BuildError, Failure, NodeId};
 
 use super::checks::fail;
 use super::folders::Kind;
-use super::{LOOK_NS, Life, SECOND_NS, calm_despite, calm_ns, id_of};
+use super::{LOOK_NS, Life, SECOND_NS, id_of};
 use crate::calls::{Return, Scale};
 use crate::disk::Disk;
+use crate::fault_model::Excuse;
+use crate::fault_model::calm::{calm_despite, calm_ns};
 use crate::report::Exit;
 use crate::run::sight::position;
 use crate::scenario::{Defect, Family, Mark, Nanos, What};
@@ -90,7 +92,9 @@ impl Life {
                 ProblemKind::Folder => calm_despite(cx, &|what, _| matches!(what, What::BitRot { .. })),
                 _ => calm_ns(cx),
             };
-            if calm_ns.min(now_ns - since_ns.max(started_ns)) <= limit.0 + LOOK_NS {
+            let is_overdue = now_ns - since_ns.max(started_ns) > limit.0 + LOOK_NS;
+            if !is_overdue || calm_ns <= limit.0 + LOOK_NS {
+                cx.excuses(Excuse::RecentFault, is_overdue && is_there != named.is_some());
                 continue;
             }
             match (is_there, named) {

@@ -17,8 +17,10 @@ use super::jobs::{Job, Stage};
 use super::members::Changes;
 use super::orders::Call;
 use super::site::Place;
-use super::{LOOK_NS, Life, SECOND_NS, calm_despite, calm_ns};
+use super::{LOOK_NS, Life, SECOND_NS};
 use crate::disk::{Disk, Stamp};
+use crate::fault_model::Excuse;
+use crate::fault_model::calm::{calm_despite, calm_ns};
 use crate::report::Exit;
 use crate::scenario::{Mark, What};
 use crate::{Cx, outside};
@@ -108,7 +110,7 @@ impl Life {
                 && self.machine(old).started_ns < self.machine(new).served_ns
         };
         let must_stop = together_ns >= MEETING_NS && !came_early(one, other) && !came_early(other, one);
-        if must_stop && calm_ns(cx) >= if are_copies { MEETING_NS } else { span_ns } {
+        if must_stop && !cx.excuses(Excuse::RecentFault, calm_ns(cx) < if are_copies { MEETING_NS } else { span_ns }) {
             fail(cx, "one-cluster", format!("nodes {one} and {other} reach each other after a restore, and run as two clusters"));
         }
         span_ns >= 2 * MEETING_NS

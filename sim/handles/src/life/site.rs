@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use squall_raft::types::{ClusterId, NodeId};
 
+use super::Life;
 use super::folders::Kind;
 use super::launch::{Launch, Role};
-use super::{Life, calm_despite};
 use crate::Cx;
 use crate::entropy::Stream;
 use crate::extras::{Deployment, PlanExtras};
+use crate::fault_model::Excuse;
+use crate::fault_model::calm::calm_despite;
 use crate::host::{Balancing, Directory};
 use crate::plan::Plan;
 use crate::run::sight::position;
@@ -307,7 +309,8 @@ impl Life {
     pub(super) fn guard_seed(&mut self, cx: &mut Cx<'_>) {
         for machine in self.site.wanted() {
             let state = self.machine(machine);
-            if self.cluster.is_some() && state.folder.kind == Kind::Empty && state.launch.join.is_empty() {
+            let awaits_call = self.cluster.is_some() && state.folder.kind == Kind::Empty && state.launch.join.is_empty();
+            if cx.excuses(Excuse::SeedWithoutList, awaits_call) {
                 self.restart(cx, machine);
             }
         }

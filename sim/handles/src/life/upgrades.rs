@@ -5,18 +5,22 @@
 use squall_raft::status::ProblemKind;
 use squall_raft::types::NodeId;
 
-use super::checks::{fail, is_crash, may_be_silent};
+use super::checks::{fail, is_crash};
 use super::folders::{Kind, is_spare};
 use super::jobs::Stage;
 use super::problems::is_flaw;
 use super::site::{NEW, OLD, Place};
-use super::{Life, SECOND_NS, calm_despite, calm_ns, id_of};
+use super::{Life, SECOND_NS, id_of};
 use crate::Cx;
 use crate::calls::Scale;
+use crate::fault_model::calm::{may_have_been_silent, recent_fault, recent_fault_despite};
 use crate::scenario::{Nanos, What};
 
 /// The manual's 10 s of silence on a slow clock, and the time for the removal and the next survey. Election timeouts are added.
 const DELAY_NS: u64 = 15 * SECOND_NS;
+
+/// That delay, and the time for an election and new connections before it.
+const REFUSALS_NS: u64 = DELAY_NS + 5 * SECOND_NS;
 
 fn waits_for_upgrade(cx: &Cx<'_>, machine: u64) -> bool {
     cx.judge.health.chart(machine).problems.iter().any(|problem| problem.kind == ProblemKind::Upgrade)
@@ -72,7 +76,7 @@ impl Life {
         let Some(members) = cx.judge.life.members() else { return };
         let is_old = |id: &NodeId| self.holder(cx, *id).is_some_and(|machine| self.machine(machine).launch.version == OLD);
         let waits_for_learner = members.learners().iter().any(is_old) && !members.voters().iter().any(is_old);
-        self.site.is_late |= waits_for_learner && may_be_silent(cx);
+        self.site.is_late |= waits_for_learner && may_have_been_silent(cx);
     }
 
     /// Returns whether a machine has the old program, and its cluster may rightly have continued without it.
@@ -83,7 +87,7 @@ impl Life {
     /// Returns whether a leader had newer data before an old program started, and could ask that program all the time.
     pub(super) fn is_too_old_for(&self, cx: &Cx<'_>, machine: u64, leader: u64) -> bool {
         let (state, newer_ns) = (self.machine(machine), cx.judge.health.chart(leader).newer_ns);
-        let is_reached = |since_ns| calm_ns(cx) > cx.now_ns() - since_ns && self.site.settings.late_names.0 == 0;
+        let is_reached = |since_ns| !recent_fault(cx, cx.now_ns() - since_ns) && self.site.settings.late_names.0 == 0;
         self.service.is_built_in()
             && state.launch.version == OLD
             && state.exited_ns < state.started_ns
@@ -91,6 +95,13 @@ impl Life {
                 .started_ns
                 .zip(newer_ns)
                 .is_some_and(|(started_ns, newer_ns)| newer_ns < started_ns && is_reached(started_ns))
+    }
+
+    /// Returns whether members may rightly have refused a newer command at a time.
+    pub fn may_refuse_newer(&self, cx: &Cx<'_>, at_ns: u64) -> bool {
+        let restarted_ns = self.machines.iter().filter_map(|machine| machine.started_ns).fold(cx.healing().at_ns, u64::max);
+        let is_whole = self.old_machine().is_none() && cx.healing().core.len() as u64 == cx.plan.nodes;
+        self.begins_old() && (!is_whole || at_ns <= restarted_ns + Scale::of(cx.plan).ns(REFUSALS_NS))
     }
 
     /// An upgrade ends in time if it waits only for dead learners and dead surplus voters.
@@ -111,7 +122,7 @@ impl Life {
         let since_ns = before.filter(|(known, _)| *known == key).map_or(cx.now_ns(), |(_, since_ns)| since_ns);
         self.delayed = Some((key, since_ns));
         let limit = Nanos(Scale::of(cx.plan).ns(DELAY_NS) + 4 * cx.plan.engine.election_timeout.high.0);
-        if calm_despite(cx, &|what, _| is_crash(what)).min(cx.now_ns() - since_ns) > limit.0 {
+        if cx.now_ns() - since_ns > limit.0 && !recent_fault_despite(cx, limit.0, &|what, _| is_crash(what)) {
             fail(cx, "upgrades", format!("a dead member that no quorum needs delays the upgrade for more than {limit}"));
         }
     }
@@ -125,8 +136,9 @@ impl Life {
             changed_ns.is_none_or(|at_ns| at_ns + span_ns < cx.now_ns())
         };
         let has_flaw = cx.faults().struck.iter().any(|struck| is_flaw(&cx.plan.faults[struck.fault].what));
-        let is_calm = !has_flaw && calm_despite(cx, &|what, _| is_crash(what)) > span_ns && self.site.all().all(is_steady);
-        if is_calm && cx.judge.roster.leader().is_some_and(|leader| waits_for_upgrade(cx, leader)) {
+        let is_upgrading = cx.judge.roster.leader().is_some_and(|leader| waits_for_upgrade(cx, leader));
+        let has_no_cause = !has_flaw && self.site.all().all(is_steady);
+        if is_upgrading && has_no_cause && !recent_fault_despite(cx, span_ns, &|what, _| is_crash(what)) {
             fail(cx, "upgrades", "a backup is refused because an upgrade is not finished".to_owned());
         }
     }

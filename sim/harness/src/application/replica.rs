@@ -94,9 +94,9 @@ impl StateMachine for Replica {
             return None;
         }
         let part = self.trial.guard.call("while a snapshot is saved", || self.inner.save(from));
-        let is_excused = matches!(&self.place, Place::Handle(run, _) if run.may_spoil_volumes());
+        let is_excused = || matches!(&self.place, Place::Handle(run, env) if run.spoilt_volume(env));
         // A server would drop the snapshot, and its log would grow for ever.
-        if let Some(why) = (part.is_none() && !is_excused).then(|| self.trial.code().state_fault(&self.inner)).flatten() {
+        if let Some(why) = (part.is_none() && !is_excused()).then(|| self.trial.code().state_fault(&self.inner)).flatten() {
             panics::raise(format!("{} takes no snapshot: {why}", self.trial.guard.name));
         }
         part

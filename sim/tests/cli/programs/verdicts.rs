@@ -97,3 +97,19 @@ fn a_silent_client_that_exits_at_each_error_tells_whether_its_server_is_back() {
         expect(&folder, &format!("run kill.ron --seed 1 --once --shrink 0 {programs}"), code, words);
     }
 }
+
+#[test]
+fn a_shutdown_excuses_no_crash_and_an_allowed_exit_no_other_code() {
+    let Some(folder) = with("register", "boundaries") else { return };
+    let faults = r#"(when: At("0s"), what: Deploy()), (when: At("500ms"), what: Restart(All))"#;
+    folder.write("stop.ron", format!(r#"Scenario(nodes: 1, safety: "1s", clients: [Kv(count: 1)], faults: [{faults}])"#));
+    let cases = [
+        (PAIR.replace("serve", "serve aborts"), 0, "failed_shutdown 1"),
+        (PAIR.replace("serve", "serve crashes"), 12, "SIGSEGV"),
+        (r#"--node './register exit 3 "squall: progress"' --may-exit 3"#.to_owned(), 0, "allowed_exit 1"),
+        (r#"--node './register exit 4 "squall: progress"' --may-exit 3"#.to_owned(), 12, "code 4"),
+    ];
+    for (programs, code, words) in cases {
+        expect(&folder, &format!("run stop.ron --seed 1 --shrink 0 {programs}"), code, words);
+    }
+}

@@ -6,9 +6,8 @@ use squall_raft::types::NodeId;
 
 use super::Context;
 use crate::disk::DiskFault;
-use crate::fault_model::Excuse;
+use crate::fault_model::{Excuse, progress};
 use crate::run::{Ending, atlas, clique};
-use crate::scenario::Expect;
 use crate::system::{Hooks, Judging as _, System};
 
 impl<S: System> Context<'_, S> {
@@ -26,7 +25,14 @@ impl<S: System> Context<'_, S> {
     /// True if the cluster promises to survive a disk fault.
     pub(crate) fn atlas_allows(&self, hooks: &S::Hooks, node: NodeId, fault: &DiskFault) -> bool {
         let is_damaged = |node: NodeId| self.is_damaged(hooks, node) || self.faults.may_damage(node.0);
-        atlas::class(fault) == atlas::Class::Transient || atlas::survives(&hooks.voters(self), is_damaged, node)
+        let survives = atlas::class(fault) == atlas::Class::Transient || atlas::survives(&hooks.voters(self), is_damaged, node);
+        !self.excuses(Excuse::LastIntactQuorum, !survives)
+    }
+
+    /// Returns `has_cause`, and counts the excuse if that is true.
+    #[doc(hidden)]
+    pub fn excuses(&self, excuse: Excuse, has_cause: bool) -> bool {
+        self.judge.sight().excuses.grant(excuse, has_cause)
     }
 
     /// The nodes that no quorum needs.
@@ -40,27 +46,12 @@ impl<S: System> Context<'_, S> {
         (1..=self.plan.nodes).filter(is_spare).collect()
     }
 
-    /// Returns the core, or ends the run as unavailable. All healthy nodes stand in for a core if the scenario itself states that the
-    /// run progresses or stalls. They also do if all nodes are healthy and linked, because the system has then lost its quorum by itself.
+    /// Returns the healthy quorum that must make progress, or ends the run as unavailable.
     #[doc(hidden)]
     pub fn core_or_end(&mut self, hooks: &S::Hooks) -> Option<Vec<NodeId>> {
-        let is_well = |node: NodeId| self.is_well(hooks, node);
-        let core = clique::core(&hooks.voters(self), is_well, |one, other| self.faults.are_linked(one.0, other.0));
-        let core = core.filter(|core| hooks.has_enough(self, core));
-        let knows_better = self.plan.expect.ends().iter().any(|end| matches!(end, Expect::Progresses | Expect::Stalls));
-        let is_unharmed = |node: NodeId| is_well(node) && self.node_ids().all(|other| self.faults.are_linked(node.0, other.0));
-        let has_no_excuse = || knows_better || self.node_ids().all(is_unharmed);
-        let core = core.or_else(|| has_no_excuse().then(|| self.node_ids().filter(|node| is_well(*node)).collect()));
-
-        match &core {
-            None => {
-                self.judge.sight_mut().excuses.note(Excuse::NoQuorum);
-                self.ended.get_or_insert(Ending::Unavailable);
-            }
-            Some(core) if self.node_ids().any(|node| !core.contains(&node) && !is_unharmed(node)) => {
-                self.judge.sight_mut().excuses.note(Excuse::NodeOutsideQuorum);
-            }
-            Some(_) => {}
+        let core = progress::healthy_quorum(self, hooks);
+        if core.is_none() {
+            self.ended.get_or_insert(Ending::Unavailable);
         }
         core
     }

@@ -5,7 +5,6 @@
 //! here: resolving targets (`targets`), carrying out actions ([`crate::run::Run`]). Read next: `waiting`, `holds`.
 
 pub mod actions;
-pub mod atlas;
 mod conditions;
 mod disks;
 mod holds;
@@ -23,6 +22,8 @@ use self::links::Chosen;
 use self::waiting::Waiting;
 use crate::disk::DiskFault;
 use crate::entropy::{Entropy, Owner, Stream};
+#[doc(inline)]
+pub use crate::fault_model::atlas;
 use crate::network::Trap;
 use crate::plan::{Ends, Fault, Network, When};
 use crate::run::cluster::Cluster;

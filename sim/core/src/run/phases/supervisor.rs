@@ -4,7 +4,7 @@
 //! time until the node stays up. A node that a fault holds down is left to that fault. At the end of the safety phase every
 //! halted node with intact media is restarted at once, because nothing is wrong with its disk any more.
 //!
-//! Not here: the judgement of a halt ([`squall_checkers::recoverability`]).
+//! Not here: the judgement of a halt ([`fault_model::checks`]).
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use squall_raft::types::NodeId;
 use crate::arena::Arena;
 use crate::entropy::v1::{between, mix};
 use crate::entropy::{Entropy, Owner};
-use crate::fault_model::Excuse;
+use crate::fault_model;
 use crate::run::Run;
 use crate::run::faults::actions::Outputs;
 use crate::scenario::Mark;
@@ -81,11 +81,10 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         if !self.propose(Proposal::Restart(NodeId(gave_up.node)), observer) {
             return;
         }
-        // If the arena does not show what disks have promised, only an anomaly in this boot is a valid reason.
-        if let Err(violation) = gave_up.judge() {
+        let kind = self.system.system_kind();
+        if let Err(violation) = self.ask(|hooks, cx| fault_model::checks::halt(cx, hooks, kind, gave_up)) {
             return self.fail("halts", violation);
         }
-        self.sight_mut().excuses.note(Excuse::HaltAfterDiskFault);
         self.lend(observer).1.restart_later(NodeId(gave_up.node));
     }
 

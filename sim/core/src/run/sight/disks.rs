@@ -39,11 +39,17 @@ struct Notes {
     strange: bool,
     /// The node led when an operation went wrong.
     led: bool,
-    /// A write went astray, in any boot.
+    /// The syncs that have succeeded since an operation gave a wrong result. A node may restart before its halt is judged.
+    syncs_since_error: Option<u64>,
+    /// This boot has read its disk, and taken part.
+    came_up: bool,
+    /// A write went astray, and no power loss has shown intact media since. The page cache may hide its loss.
     wrote_astray: bool,
+    /// A failed sync has dropped a new name. A power loss may then bring back a file that was repaired.
+    has_forgotten_name: bool,
     /// The media lack promised data.
     broken: bool,
-    /// They did so at any time.
+    /// They did so, and no process that took part has left them intact since.
     was_broken: bool,
     /// The folder is an older copy or an empty one, which other members refuse.
     is_impostor: bool,
@@ -79,7 +85,7 @@ impl Disks {
 
     fn look(&mut self, node: u64, disk: &Disk) {
         if let Some(notes) = self.of(node) {
-            notes.broken = !disk.is_intact();
+            (notes.broken, notes.has_forgotten_name) = (!disk.is_intact(), disk.has_forgotten_name());
             notes.was_broken |= notes.broken;
             self.has_spoilt |= notes.broken;
         }
@@ -107,8 +113,29 @@ impl Disks {
 
     pub fn booted(&mut self, node: u64) {
         if let Some(notes) = self.of(node) {
+            let may_hide_damage = notes.wrote_astray || notes.has_forgotten_name || notes.is_impostor;
+            let is_repaired = std::mem::take(&mut notes.came_up) && !notes.broken && !may_hide_damage;
+            notes.was_broken &= !is_repaired;
             (notes.failed, notes.no_room, notes.strange, notes.led) = (false, false, false, false);
         }
+    }
+
+    pub fn came_up(&mut self, node: u64) {
+        if let Some(notes) = self.of(node) {
+            notes.came_up = true;
+        }
+    }
+
+    #[inline]
+    pub fn synced(&mut self, node: u64) {
+        if let Some(syncs) = self.of(node).and_then(|notes| notes.syncs_since_error.as_mut()) {
+            *syncs += 1;
+        }
+    }
+
+    /// The syncs that have succeeded since an operation gave a wrong result. `None` if none did.
+    pub fn syncs_since_error(&self, node: u64) -> Option<u64> {
+        self.nodes.get(position(node))?.syncs_since_error
     }
 
     /// Records an anomaly. The role is recorded now, because a leader steps down before it ends itself.
@@ -120,6 +147,10 @@ impl Disks {
         let Some(notes) = self.of(node) else { return };
         notes.led |= leads;
         notes.has_failed |= is_wrong;
+        // A process cannot notice a lie.
+        if is_wrong && touch != DiskAnomaly::Lied {
+            notes.syncs_since_error = Some(0);
+        }
         match touch {
             DiskAnomaly::Failed(_) => notes.failed = true,
             DiskAnomaly::NoRoom => notes.no_room = true,
@@ -132,7 +163,7 @@ impl Disks {
                 marks.hit(Mark::ReadWentAstray);
             }
             DiskAnomaly::WroteAstray => {
-                (notes.strange, notes.wrote_astray) = (true, true);
+                (notes.strange, notes.wrote_astray, notes.was_broken) = (true, true, true);
                 marks.hit(Mark::WriteWentAstray);
             }
             DiskAnomaly::Spared => self.suppress("misdirect", 1, marks),
@@ -161,6 +192,9 @@ impl Disks {
     pub fn lost_power(&mut self, node: u64, loss: &PowerLoss, disk: &Disk, marks: &mut Marks) {
         self.power_losses += 1;
         self.look(node, disk);
+        if let Some(notes) = self.of(node) {
+            notes.wrote_astray &= notes.broken;
+        }
         self.suppress("lost_promise", loss.spared, marks);
         marks.hit_if(loss.broken > 0, Mark::PromiseBroken);
         marks.hit_if(loss.garbage_sectors() > 0, Mark::TornSectorWithGarbage);
@@ -195,24 +229,19 @@ impl Disks {
         notes.failed || notes.no_room || notes.strange
     }
 
-    /// Returns whether the node has no reason to doubt its disk.
-    pub fn is_sound(&self, node: u64) -> bool {
-        !self.went_wrong(node) && !self.was_damaged(node)
-    }
-
-    /// Returns whether a write has ever gone to a wrong place.
+    /// Returns whether a misdirected write may still be missing.
     pub fn wrote_astray(&self, node: u64) -> bool {
         self.nodes.get(position(node)).is_some_and(|notes| notes.wrote_astray)
     }
 
-    /// Returns whether the media may ever have lacked promised data.
+    /// Returns whether the present process may have met damaged media.
     pub fn was_damaged(&self, node: u64) -> bool {
-        self.nodes.get(position(node)).is_some_and(|notes| notes.wrote_astray || notes.was_broken)
+        self.nodes.get(position(node)).is_some_and(|notes| notes.was_broken)
     }
 
     /// Returns whether the disk has carried out every operation as it was told, in any boot.
     pub fn has_never_failed(&self, node: u64) -> bool {
-        self.nodes.get(position(node)).is_some_and(|notes| !notes.has_failed) && self.is_sound(node)
+        self.nodes.get(position(node)).is_some_and(|notes| !notes.has_failed && !notes.was_broken)
     }
 
     /// Returns whether any node may hold wrong data from any disk.

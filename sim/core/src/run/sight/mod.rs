@@ -8,6 +8,8 @@ pub mod cluster;
 pub(crate) mod disks;
 pub(crate) mod marks;
 
+use std::collections::BTreeSet;
+
 use squall_checkers::recoverability::GaveUp;
 use squall_checkers::violation::Violation;
 use squall_raft::observation::RoleKind;
@@ -18,8 +20,8 @@ use self::cluster::Cluster;
 use self::disks::Disks;
 use self::marks::{End, Marks};
 use crate::arena::Watch;
-use crate::disk::DiskFault;
-use crate::fault_model::Excuses;
+use crate::disk::{DiskAnomaly, DiskFault, FaultOutcome};
+use crate::fault_model::{Excuse, Excuses};
 use crate::plan::Plan;
 use crate::scenario::{Event, Mark};
 use crate::system::Caught;
@@ -51,6 +53,8 @@ pub struct Sight {
     pub applied_last: Option<(u64, u64, u64)>,
     #[doc(hidden)]
     pub excuses: Excuses,
+    /// The nodes whose place an admin request has named.
+    pub(crate) changed_members: BTreeSet<u64>,
     /// True once a write was answered beside a healthy quorum, so that the bound of `ServesWithin` is in force.
     pub(crate) has_outage_bound: bool,
 }
@@ -70,6 +74,7 @@ impl Sight {
             recovered: Vec::new(),
             applied_last: None,
             excuses: Excuses::default(),
+            changed_members: BTreeSet::new(),
             has_outage_bound: false,
         }
     }
@@ -127,6 +132,7 @@ impl Sight {
     /// Notes that a node has read its disk and takes part.
     pub fn came_up(&mut self, node: u64, term: u64) {
         self.recovered.push(node);
+        self.disks.came_up(node);
         self.cluster.came_up(node, term);
         self.happened(Event::Recovered, node);
     }
@@ -165,6 +171,7 @@ impl Sight {
                     marks.sync_ended(node.0, at_ns);
                 }
                 if result.is_ok() && what.is_sync() {
+                    self.disks.synced(node.0);
                     self.happened(Event::Sync, node.0);
                 }
             }
@@ -180,6 +187,7 @@ impl Sight {
                 self.ended(node.0, Some(End::Killed));
             }
             WorldEvent::PowerLost { node, loss, disk, .. } => {
+                self.excuses.grant(Excuse::UndetectableDamage, loss.spared > 0);
                 self.disks.lost_power(node.0, loss, disk, marks);
                 self.ended(node.0, Some(End::LostPower { bytes: loss.lost_bytes }));
             }
@@ -188,9 +196,11 @@ impl Sight {
                 self.ended(node.0, None);
             }
             WorldEvent::DiskTouched { node, touch, .. } => {
+                self.excuses.grant(Excuse::UndetectableDamage, touch == DiskAnomaly::Spared);
                 self.disks.touched(node.0, touch, self.cluster.leader() == Some(node.0), marks);
             }
             WorldEvent::DiskFaulted { node, fault, dealt, disk, .. } => {
+                self.excuses.grant(Excuse::UndetectableDamage, matches!(dealt, FaultOutcome::Rotted { spared: 1.., .. }));
                 self.disks.faulted(node.0, &fault, dealt, disk, marks);
                 if fault == DiskFault::Replace {
                     self.disks.replaced(node.0);

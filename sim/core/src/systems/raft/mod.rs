@@ -3,8 +3,6 @@
 //! Not here: the promises of our engine ([`super::squall`]).
 
 mod logs;
-#[doc(hidden)]
-pub mod outages;
 mod own_terms;
 
 use squall_checkers::raft::{Observation, RaftChecker, Role};

@@ -4,7 +4,6 @@
 //! Not here: the invariants of a single node ([`Node::audit`]), and those of an idle cluster (`liveness::silence`).
 
 use squall_checkers::violation::{Property, Violation};
-use squall_raft::applier::StateMachine;
 use squall_raft::core::Core;
 use squall_raft::core::progress::Progress;
 use squall_raft::core::role::Role;
@@ -13,6 +12,7 @@ use squall_raft::log_view::View;
 use squall_raft::node::Node;
 use squall_raft::observation::Observation;
 use squall_raft::process::{DiskOp, FileName};
+use squall_raft::server::codec::KINDS_AT_FIRST;
 use squall_raft::store::names::Owner;
 use squall_raft::store::revival::read_snapshot;
 use squall_raft::store::snapshot::{SnapshotFault, file_name};
@@ -27,6 +27,8 @@ use super::settings;
 use super::subject::Subject;
 use crate::disk::{Disk, Stamp};
 use crate::extras::PlanExtras;
+use crate::fault_model::Excuse;
+use crate::fault_model::checks::{damaged_disk, disk_error, faulty_disk};
 use crate::run::context::Context;
 use crate::scenario::Mark;
 
@@ -72,16 +74,25 @@ impl<S: Subject> EngineHooks<S> {
         for node in nodes.into_iter().map(NodeId) {
             let audit = |process: &Node<S::Machine>| {
                 process.audit()?;
-                process
-                    .core()
-                    .map_or(Ok(()), |core| audit_matched(cx.judge, node, core).and_then(|()| audit_covered(cx, node, core)))
+                process.core().map_or(Ok(()), |core| audit_matched(cx.judge, node, core))
             };
             if let Some(Err(error)) = cx.with_process(node, audit) {
                 found_in(cx.judge, node, &error);
             }
+            self.audit_covered(cx, node);
             if cx.judge.nodes.has_regrouped {
                 self.audit_members(cx, node);
             }
+        }
+    }
+
+    /// A node keeps a snapshot of its purged entries, even one that it could not read. Only its database may stand in for it.
+    fn audit_covered(&self, cx: &mut Context<'_, S>, node: NodeId) {
+        let head = cx.with_process(node, |process| Some(process.core()?.log().head().index)).flatten().unwrap_or_default();
+        let covers = |file: &FileName| matches!(Owner::of(file), Owner::Snapshot(last) if last.index >= head);
+        let lacks_file = head.0 > 0 && cx.with_disk(node, |disk| disk.names().any(covers)) == Some(false);
+        if lacks_file && !self.database_covers(cx, node, head) {
+            found_in(cx.judge, node, &format!("found the log purged up to index {head}, and no snapshot of that on the disk"));
         }
     }
 
@@ -89,14 +100,15 @@ impl<S: Subject> EngineHooks<S> {
     fn audit_members(&self, cx: &mut Context<'_, S>, node: NodeId) {
         let own = |process: &Node<S::Machine>| {
             // Before its first entry, a node has only the members of its settings, and an operator may have edited those.
-            let core = knowing_members(process).filter(|core| core.log().last().index > LogIndex(0))?;
+            let core = process.core().filter(|core| core.log().last().index > LogIndex(0))?;
             (!is_joining(node, core, core.log().last().index)).then(|| (core.log().last(), core.membership().clone()))
         };
         let Some((last, members)) = cx.with_process(node, own).flatten() else { return };
         let differs = |other: NodeId, process: &Node<S::Machine>| {
-            // A node knows no members before its snapshot, even if it has lost that snapshot.
-            let is_known = |core: &&Core| core.log().holds(last) && core.snapshot().index <= last.index && !core.lacks_state();
-            knowing_members(process)
+            // A node knows no members before its snapshot.
+            let is_known = |core: &&Core| core.log().holds(last) && core.snapshot().index <= last.index;
+            process
+                .core()
                 .filter(is_known)
                 .is_some_and(|core| *core.members_at(last.index) != members && !is_joining(other, core, last.index))
         };
@@ -106,10 +118,15 @@ impl<S: Subject> EngineHooks<S> {
             !cx.judge.sight.recovered.contains(&other.0)
                 && self.restored.get(other).is_none_or(|restored| *restored <= last.index)
         };
-        let other = cx
-            .node_ids()
-            .filter(began_before)
-            .find(|other| cx.with_process(*other, |process| differs(*other, process)) == Some(true));
+        let is_excused = |node: NodeId, has_lost: fn(&Core) -> bool| {
+            cx.with_process(node, |process| process.core().is_some_and(has_lost)) == Some(true)
+                && faulty_disk(&cx.judge.sight, node.0)
+        };
+        let other = cx.node_ids().filter(began_before).find(|other| {
+            cx.with_process(*other, |process| differs(*other, process)) == Some(true)
+                && !is_excused(node, may_hide_members)
+                && !is_excused(*other, |core| may_hide_members(core) || core.lacks_state())
+        });
         if let Some(other) = other {
             let found = format!("node {node} and node {other} have the entry {last}, and know different members there");
             audit_fails(cx.judge, Property::ElectionSafety, found);
@@ -155,9 +172,12 @@ impl<S: Subject> EngineHooks<S> {
     fn audit_moment(&self, cx: &mut Context<'_, S>, node: NodeId, observation: Observation) {
         if let Observation::Recovered { .. } = observation {
             // A database that is ahead of the log replaces it, and gets a file only later. The node does not rely on that file.
-            let relies_on_file = |core: &&Core| !cx.plan.engine.database || core.log().head() != core.snapshot();
-            let file_of = |process: &Node<S::Machine>| Some(file_name(process.core().filter(relies_on_file)?.snapshot()));
-            let restored = cx.with_process(node, file_of).flatten();
+            // With light snapshots, it relies on no file that its database covers.
+            let ends = cx.with_process(node, |process| process.core().map(|core| (core.log().head(), core.snapshot()))).flatten();
+            let relies_on_file = |(head, last): &(LogId, LogId)| {
+                head != last && !self.has_light_database(node) || !self.database_covers(cx, node, last.index)
+            };
+            let restored = ends.filter(relies_on_file).map(|(_, last)| file_name(last));
             audit_synced(cx, node, |file| matches!(Owner::of(file), Owner::Segment(_)) || restored.as_ref() == Some(file));
             let damage =
                 |process: &Node<S::Machine>| process.core().map(|core| (lost_entries(core), core.log().has_lost_members()));
@@ -211,7 +231,7 @@ fn audit_synced<S: Subject>(cx: &mut Context<'_, S>, node: NodeId, is_meant: imp
         disk.is_synced(file) || matches!(Owner::of(file), Owner::Snapshot(_)) && disk.has_equal_promise(file)
     };
     let unsynced = |disk: &Disk| disk.names().find(|file| is_meant(file) && !is_safe(disk, file)).cloned();
-    if let Some(file) = cx.with_disk(node, unsynced).flatten().filter(|_| cx.judge.sight.disks.is_sound(node.0)) {
+    if let Some(file) = cx.with_disk(node, unsynced).flatten().filter(|_| !damaged_disk(&cx.judge.sight, node.0)) {
         let found = format!("node {node} relies on {}, and has not synced the file or its name", file.0);
         audit_fails(cx.judge, Property::AcknowledgedDurable, found);
     }
@@ -237,7 +257,7 @@ fn audit_whole<S: Subject>(cx: &mut Context<'_, S>, node: NodeId, last: LogId) {
     };
     let disks = &cx.judge.sight.disks;
     let may_have_failed = disks.went_wrong(node.0) || cx.plan.engine.refused_snapshots_ppm > 0;
-    if may_have_failed && !disks.was_damaged(node.0) && cx.with_disk(node, has_hole) == Some(true) {
+    if may_have_failed && cx.with_disk(node, has_hole) == Some(true) {
         let found = format!("node {node} relies on the snapshot up to {last}, and has not written all of it");
         audit_fails(cx.judge, Property::AcknowledgedDurable, found);
     }
@@ -263,38 +283,32 @@ fn audit_matched(judge: &Judge, node: NodeId, core: &Core) -> Result<(), String>
             (_, index) => index,
         };
         let found = progress.matched.0;
-        let may_forget = judge.nodes.has_regrouped || pipelines.has_lost(node.0, follower.0, term);
-        if found > expected || found < expected && !may_forget {
+        let may_forget = || {
+            let acknowledged = if members.contains(*follower) { expected } else { 0 };
+            pipelines.has_lost(node.0, follower.0, term) || judge.nodes.may_forget(&judge.sight, node.0, follower.0, acknowledged)
+        };
+        if found > expected || found < expected && !may_forget() {
             return Err(format!("found node {follower} matched at {found}, and it has acknowledged index {expected}"));
         }
     }
     Ok(())
 }
 
-/// A node keeps a snapshot of its purged entries, even one that it could not read. Only a database may stand in for it.
-fn audit_covered<S: Subject>(cx: &Context<'_, S>, node: NodeId, core: &Core) -> Result<(), String> {
-    let head = core.log().head().index;
-    let covers = |file: &FileName| matches!(Owner::of(file), Owner::Snapshot(last) if last.index >= head);
-    let may_lack = head.0 == 0 || cx.plan.engine.database || cx.judge.sight.disks.was_damaged(node.0);
-    if may_lack || cx.with_disk(node, |disk| disk.names().any(covers)) != Some(false) {
-        return Ok(());
-    }
-    Err(format!("found the log purged up to index {head}, and no snapshot of that on the disk"))
-}
-
 /// Judges how much of its log a node keeps, at the instant when it has taken a snapshot up to `last`.
 fn audit_purge<S: Subject>(cx: &mut Context<'_, S>, node: NodeId, last: LogIndex) {
     let needed = needed_behind(cx, node).map_or(u64::MAX, |needed| needed.0);
     let audit = |process: &Node<S::Machine>| {
-        let core = process.core().filter(|_| !process.knows_older_release())?;
-        if process.may_lack_room() && core.leader().is_none() {
-            return None; // It may keep the last room of its disk for a later purge, which frees more.
-        }
+        let core = process.core()?;
         let due = last.0.saturating_sub(cx.plan.engine.trailing_entries).min(needed);
         // A witness that was removed forgets its kind with this very purge, and with it what it had to keep.
         let due = if is_witness(cx.plan, node) { due.min(core.kept_for_replicas()?.0) } else { due };
         let (head, due) = (core.log().head().index.0, due.min(core.durable_log().index.0));
-        (head < due).then(|| format!("found the log purged up to index {head} beside a new snapshot, expected index {due}"))
+        // A node may keep the last room of its disk for a later purge, which frees more.
+        let saves_room = || process.may_lack_room() && core.leader().is_none() && disk_error(&cx.judge.sight, node.0);
+        let has_first_release = cx.judge.nodes.driver.is_some_and(|driver| driver.older_kinds == KINDS_AT_FIRST);
+        let waits_for_upgrade = || process.knows_older_release() && cx.excuses(Excuse::FirstRelease, has_first_release);
+        (head < due && !saves_room() && !waits_for_upgrade())
+            .then(|| format!("found the log purged up to index {head} beside a new snapshot, expected index {due}"))
     };
     if let Some(error) = cx.with_process(node, audit).flatten() {
         found_in(cx.judge, node, &error);
@@ -316,9 +330,9 @@ fn needed_behind<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> Option<LogInd
     })?
 }
 
-/// The core of a node, unless damage may hide its members.
-fn knowing_members<M: StateMachine>(process: &Node<M>) -> Option<&Core> {
-    process.core().filter(|core| !core.log().has_lost_members() && !core.log().is_damaged())
+/// Returns whether the damage of a log may hide its members.
+fn may_hide_members(core: &Core) -> bool {
+    core.log().has_lost_members() || core.log().is_damaged()
 }
 
 /// True if a node still acts by its first members at an entry, and these leave it out. It keeps such settings, and has no vote.

@@ -7,9 +7,10 @@
 
 use squall_raft::applier::StateMachine;
 use squall_raft::node::Node;
-use squall_raft::types::NodeId;
+use squall_raft::types::{LogIndex, NodeId};
 
 use super::hooks::EngineHooks;
+use super::operator::members::snapshot_header;
 use super::subject::Subject;
 use crate::extras::PlanExtras;
 use crate::plan::Plan;
@@ -17,14 +18,15 @@ use crate::run::context::Context;
 
 /// The state machine of a node's first start.
 pub(super) fn empty<S: Subject>(plan: &Plan, subject: &S) -> S::Machine {
-    // A light snapshot replaces the log, so its database must be able to save each state.
     let is_light = PlanExtras::of(plan).light_snapshots && plan.engine.refused_snapshots_ppm == 0;
     let machine = match (plan.engine.database, is_light) {
         (false, _) => subject.machine(),
         (true, false) => subject.database(),
         (true, true) => subject.light_database(),
     };
-    subject.refusing_snapshots(machine, plan.engine.refused_snapshots_ppm)
+    // A light snapshot replaces the log, so the manual demands that its database can save each state.
+    let refused_ppm = plan.engine.refused_snapshots_ppm;
+    if refused_ppm > 0 && machine.has_light_snapshots() { machine } else { subject.refusing_snapshots(machine, refused_ppm) }
 }
 
 impl<S: Subject> EngineHooks<S> {
@@ -37,6 +39,22 @@ impl<S: Subject> EngineHooks<S> {
                 self.databases.insert(node, database);
             }
         }
+    }
+
+    /// Returns whether the database of a node would have the state up to an entry after a crash.
+    pub(super) fn database_covers(&self, cx: &Context<'_, S>, node: NodeId, index: LogIndex) -> bool {
+        let covers =
+            |copy: &S::Machine| copy.persisted().and_then(|note| snapshot_header(&note)).is_some_and(|it| it.last.index >= index);
+        // A state machine that is busy cannot be copied.
+        let covers_now = |process: &Node<S::Machine>| {
+            process.applier().is_none_or(|applier| self.subject.after_crash(applier.machine()).as_ref().is_some_and(covers))
+        };
+        cx.plan.engine.database
+            && (self.databases.get(&node).is_some_and(covers) || cx.with_process(node, covers_now) != Some(false))
+    }
+
+    pub(super) fn has_light_database(&self, node: NodeId) -> bool {
+        self.databases.get(&node).is_some_and(StateMachine::has_light_snapshots)
     }
 
     /// Gives a node the last copy of its database. The copy stays here, because a booting node cannot show its own.

@@ -19,16 +19,18 @@ use super::liveness::silence::Silence;
 use super::operator::members::look_at_snapshots;
 use super::operator::orders::OpenOrders;
 use super::operator::renewal::Renewal;
+use super::operator::rot::has_only_damaged_payloads;
 use super::operator::slips::Slips;
 use super::subject::Subject;
 use super::{audits, databases, drills, settings};
 use crate::arena::Watch;
+use crate::fault_model::Excuse;
+use crate::fault_model::outages::Outages;
 use crate::plan::Plan;
 use crate::run::clients::ClientAction;
 use crate::run::context::Context;
 use crate::run::settings::SettingsError;
 use crate::system::{Abilities, Hooks, Notice, Proposal, Setup, Standing, SystemKind};
-use crate::systems::raft::outages::Outages;
 
 /// The kind of the alarm at which the operator looks after a node that has lost its disk. Traces contain it.
 pub(super) const RENEWAL_ALARM: u8 = 11;
@@ -194,7 +196,7 @@ impl<S: Subject> Hooks<S> for EngineHooks<S> {
 
     fn agrees(&mut self, cx: &mut Context<'_, S>, proposal: Proposal<'_>) -> bool {
         match proposal {
-            Proposal::DiskFault(node, fault) => self.admit_beside_slips(cx, node, fault),
+            Proposal::DiskFault(node, fault) => !cx.excuses(Excuse::LostMemory, !self.admit_beside_slips(cx, node, fault)),
             Proposal::Start(node) => self.prepare_folder(cx, node),
             Proposal::Restart(_) | Proposal::StopClients => true,
             Proposal::End { is_overdue } => self.go_silent(cx, is_overdue),
@@ -207,6 +209,10 @@ impl<S: Subject> Hooks<S> for EngineHooks<S> {
 
     fn has_lost_data(&self, cx: &Context<'_, S>, node: NodeId) -> bool {
         self.lost.contains_key(&node.0) || self.has_slipped(cx, node)
+    }
+
+    fn can_repair(&self, cx: &Context<'_, S>, node: NodeId) -> bool {
+        !self.has_lost_data(cx, node) && has_only_damaged_payloads(cx, node)
     }
 
     fn is_excused(&self, cx: &Context<'_, S>, node: NodeId) -> bool {

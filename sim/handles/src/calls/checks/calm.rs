@@ -4,8 +4,8 @@ use squall_raft::config::Limits;
 use squall_raft::observation::Observation;
 
 use super::super::{Cluster, MS, Report, Scale, Swarm};
-use crate::clock::RATE_PPM_TRUE;
 use crate::extras::PlanExtras;
+use crate::fault_model::checks::Leases;
 use crate::plan::Plan;
 use crate::process::Program;
 use crate::report;
@@ -31,8 +31,7 @@ const LOOK_NS: u64 = 100 * MS;
 
 #[derive(Clone)]
 pub(super) struct Calm {
-    /// False once a clock has broken the assumption of leases.
-    pub keeps_leases: bool,
+    pub leases: Leases,
     /// True if no session ends, and none forgets an answer.
     pub keeps_answers: bool,
     /// A calm cluster answers within this time.
@@ -40,7 +39,6 @@ pub(super) struct Calm {
     settled_ns: u64,
     /// `tend` looks at the state at least this often.
     tend_ns: u64,
-    drift_ppm: u32,
     /// The time from which nothing excuses a call. It never comes in a plan with faults, tight limits, or an election
     /// timeout that is too short for its links and disks.
     from_ns: u64,
@@ -52,7 +50,6 @@ pub(super) struct Calm {
 impl Calm {
     pub fn new(plan: &Plan) -> Self {
         let Plan { engine, network, disk, .. } = plan;
-        let drift_ppm = if engine.lease_reads { 100_000 } else { 0 };
         let swarm = Swarm::of(plan.seed);
         let has_default_limits = settings::engine(plan, 1).is_ok_and(|config| config.limits == Limits::default());
         let keeps_answers = has_default_limits && engine.session_expiry.0 == 0 && !swarm.has_long_values;
@@ -71,12 +68,11 @@ impl Calm {
             && !swarm.is_tight
             && keeps_answers;
         Self {
-            keeps_leases: plan.clocks.iter().all(|clock| clock.rate_ppm.abs_diff(RATE_PPM_TRUE) <= drift_ppm),
+            leases: Leases::new(plan),
             keeps_answers,
             prompt_ns: PROMPT_NS + PROMPT_STEPS * step_ns,
             settled_ns: SETTLED_NS + SETTLED_STEPS * step_ns,
             tend_ns: 1_000 * MS + PROMPT_STEPS * step_ns,
-            drift_ppm,
             from_ns: if is_mild { 0 } else { u64::MAX },
             tended_ns: vec![0; position(plan.nodes + 1)],
             look_ns: 0,
@@ -92,8 +88,8 @@ impl Calm {
                 report::Report::Call(Report::Tends { .. }) => self.tended_ns[position(node)] = ns,
                 _ => {}
             },
-            WorldEvent::ClockRateSet { rate_ppm, .. } => self.keeps_leases &= rate_ppm.abs_diff(RATE_PPM_TRUE) <= self.drift_ppm,
-            WorldEvent::ClockShifted { .. } => self.keeps_leases = false,
+            WorldEvent::ClockRateSet { rate_ppm, .. } => self.leases.rate_set(ns, node, rate_ppm),
+            WorldEvent::ClockShifted { .. } => self.leases.jumped(ns, node),
             WorldEvent::Killed { .. } | WorldEvent::Halted { .. } => self.from_ns = u64::MAX,
             _ => {}
         }

@@ -25,6 +25,7 @@ pub use self::ledger::Ledger;
 use super::methods::Promise;
 use super::reports::{Effected, Invocation, Return};
 use super::{Cluster, Report};
+use crate::fault_model::{Excuse, Excuses};
 use crate::plan::Plan;
 use crate::process::Program;
 use crate::report;
@@ -120,7 +121,7 @@ impl Checks {
         match event {
             WorldEvent::Observed { observation: report::Report::Call(report), .. } => {
                 if let (Err(Breach { check, property, rule, detail }), true) =
-                    (self.reported(at, report, roster), sight.watch.checks)
+                    (self.reported(at, report, roster, &sight.excuses), sight.watch.checks)
                 {
                     let violation = Violation::new(property, format!("{rule}{detail}; node {}: {report}", at.node));
                     let symptom = Symptom::Rule(Template::of(&format!("check {check}: {rule}")));
@@ -170,7 +171,7 @@ impl Checks {
         }
     }
 
-    fn reported(&mut self, at: At, report: &Report, roster: &Roster) -> Verdict {
+    fn reported(&mut self, at: At, report: &Report, roster: &Roster, excuses: &Excuses) -> Verdict {
         match report {
             Report::Invoked(call) => {
                 self.invoked(at, call, roster);
@@ -187,7 +188,11 @@ impl Checks {
                     self.command_returned(place, end, at)?;
                 }
                 self.judge_result(place, end, at, roster)?;
-                self.judge_failure(&self.calls[place], end, roster)
+
+                let begun = &self.calls[place];
+                let is_stale = end.call.promise() == Promise::Fresh && begun.count.is_some_and(|count| count < begun.answered);
+                excuses.grant(Excuse::ClockFault, is_stale);
+                self.judge_failure(begun, end, roster)
             }
             Report::Effected(effected) => self.effected(at, effected, roster),
             Report::Told(told) => {
@@ -258,7 +263,7 @@ impl Checks {
     }
 
     /// Returns whether a read must have every command that was answered before.
-    fn is_fresh(&self, Begun { call, .. }: &Begun) -> bool {
-        call.promise() == Promise::Fresh && (self.calm.keeps_leases || !call.relies_on_lease())
+    fn is_fresh(&self, Begun { call, at, .. }: &Begun) -> bool {
+        call.promise() == Promise::Fresh && (!call.relies_on_lease() || self.calm.leases.are_sound_since(at.ns))
     }
 }

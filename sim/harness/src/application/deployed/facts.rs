@@ -5,6 +5,7 @@ use std::any::Any;
 use squall_checkers::printable::cut;
 
 use super::Cluster;
+use crate::run::account::Account;
 use crate::run::record::logs::Origin;
 use crate::run::text::Seconds;
 
@@ -88,6 +89,13 @@ impl Facts {
         let shown = Vec::from_iter(equal.into_iter().chain(shown).map(|(_, words)| words.as_str())).join(", ");
         let earlier = if hidden == 0 { String::new() } else { format!("{hidden} earlier ones, ") };
         Some((broken.name.clone(), format!("these facts break the rule: {earlier}{shown}")))
+    }
+
+    /// Notes for each rule whether it has seen a fact.
+    pub fn account(&self, rules: &[Rule], account: &mut Account) {
+        for rule in rules {
+            account.demand(&format!("the rule {:?}", rule.name), self.0.iter().any(|kind| (rule.takes)(&*kind.values)));
+        }
     }
 
     pub fn remove(&mut self, number: u64) {

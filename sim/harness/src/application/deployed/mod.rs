@@ -9,13 +9,14 @@ mod running;
 mod served;
 
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
 use squall_checkers::violation::{Property, Violation};
+use squall_core::fault_model::{Excuse, Excuses};
 use squall_raft::StateMachine as _;
 use squall_raft::applier::erased::AnyMachine;
 use squall_raft::node::Node;
@@ -40,7 +41,6 @@ use crate::handle::report::Report;
 use crate::handle::service::{self, Member, Reference, Script, Service, Start, Task, Via};
 use crate::plan::{Operation, Plan};
 use crate::run::account::Account;
-use crate::scenario::{Defect, What};
 use crate::system::{Caught, Turn, WrongAnswer};
 use crate::world::WorldEvent;
 
@@ -64,7 +64,12 @@ struct Parts {
     debts: Mutex<Vec<Weak<String>>>,
     /// For a client or the service's writes, in words: whether each call has succeeded.
     successes: Mutex<BTreeMap<String, Vec<bool>>>,
-    may_spoil_volumes: bool,
+    /// The end of the safety phase.
+    healing_ns: u64,
+    /// The clients with a call after that time, and whether such a call has returned.
+    healed_clients: Mutex<BTreeMap<String, bool>>,
+    failed_tasks: Mutex<BTreeSet<String>>,
+    excuses: Excuses,
 }
 
 /// The application in the present process of a machine.
@@ -82,8 +87,6 @@ struct Machine {
 impl Deployed {
     pub fn new(trial: &Arc<Trial>, plan: &Plan) -> Self {
         let (numbers, memory, facts, served, comparisons, debts, successes) = Default::default();
-        let spoils = |what: &What| matches!(what, What::Defect { kind: Defect::FullVolume | Defect::RottenVolume, .. });
-        let may_spoil_volumes = plan.faults.iter().any(|fault| spoils(&fault.what));
         let machines = (0..plan.nodes + 2).map(|_| Mutex::default()).collect();
         Self(Arc::new(Parts {
             trial: Arc::clone(trial),
@@ -95,12 +98,16 @@ impl Deployed {
             served,
             comparisons,
             debts,
-            may_spoil_volumes,
+            healing_ns: plan.safety.0,
+            healed_clients: Mutex::default(),
+            failed_tasks: Mutex::default(),
+            excuses: Excuses::default(),
         }))
     }
 
-    pub fn may_spoil_volumes(&self) -> bool {
-        self.0.may_spoil_volumes
+    /// See [`Excuse::SpoiltVolume`].
+    pub fn spoilt_volume(&self, env: &Sim) -> bool {
+        self.0.excuses.grant(Excuse::SpoiltVolume, self.machine(env).volume.is_spoilt())
     }
 
     fn machine(&self, env: &Sim) -> MutexGuard<'_, Machine> {
@@ -184,6 +191,15 @@ impl Service for Deployed {
     }
 
     fn account(&self, account: &mut Account) {
+        account.excused.extend(self.0.excuses.counts());
+        let of_task = |name| (format!("{} (task {name})", Excuse::ClientError.name()), 1);
+        account.excused.extend(lock(&self.0.failed_tasks).iter().cloned().map(of_task));
+
+        lock(&self.0.facts).account(&self.0.trial.app.new.actors.rules, account);
+        for (name, has_returned) in &*lock(&self.0.healed_clients) {
+            account.demand(&format!("the client {name:?} after the healing"), *has_returned);
+        }
+
         for (who, calls) in &*lock(&self.0.successes) {
             let has_worked = calls.contains(&true);
             if has_worked || calls.len() >= CLIENT_FAILURES_MIN {

@@ -39,6 +39,7 @@ impl Deployed {
                 let begin = || task(member.clone(), Context::new(self, env, env.entropy()));
                 while let Err(failure) = self.guarded("in a task", begin()).await {
                     Report::own(env, format!("begins its task {name:?} again, after the failure: {failure}"), None);
+                    lock(&self.0.failed_tasks).insert(name.clone());
                     env.sleep(PAUSE_NS).await;
                 }
             })
@@ -91,9 +92,17 @@ impl Deployed {
             Via::Outside(remote) => named(&self.actors(env).remote_clients, name).map(|client| client(remote, cx.clone())),
         };
         let Some(work) = work else { return Ok("skipped by the old version".to_owned()) };
+        let is_healed = Origin::present().is_some_and(|now| now.at_ns >= self.0.healing_ns);
+        if is_healed {
+            lock(&self.0.healed_clients).entry(name.to_owned()).or_default();
+        }
+
         let (mut work, mut limit) = (pin!(self.guarded("in a client", work)), pin!(env.sleep(CLIENT_NS_MAX)));
         let result = poll_fn(|context| match work.as_mut().poll(context) {
-            Poll::Ready(result) => Poll::Ready(result.map(|()| "done".to_owned())),
+            Poll::Ready(result) => {
+                lock(&self.0.healed_clients).extend(is_healed.then(|| (name.to_owned(), true)));
+                Poll::Ready(result.map(|()| "done".to_owned()))
+            }
             Poll::Pending if cx.owes() => Poll::Pending,
             Poll::Pending => limit.as_mut().poll(context).map(|()| Ok("dropped".to_owned())),
         })

@@ -5,6 +5,8 @@
 //! Not here: the stricter demand on our own engine (`systems::squall::liveness`).
 
 use squall_checkers::violation::{Property, Violation};
+use squall_core::fault_model::Excuse;
+use squall_core::fault_model::outages::{acts, allows_elections, usual_bound_ns};
 use squall_raft::observation::RoleKind;
 use squall_raft::types::NodeId;
 
@@ -17,7 +19,6 @@ use crate::run::context::Context;
 use crate::run::text::Seconds;
 use crate::scenario::{Nanos, What};
 use crate::system::{Caught, Symptom};
-use crate::systems::raft::outages::{acts, allows_elections, usual_bound_ns};
 
 /// The time in which a healthy quorum has not served.
 #[derive(Clone, Default)]
@@ -67,10 +68,15 @@ fn healthy_quorum(protocol: &OwnProtocol, cx: &Context<'_, OwnProtocol>) -> Opti
     };
     let are_linked = |one: NodeId, other: NodeId| faults.are_linked(one.0, other.0) && works(one, other) && works(other, one);
     let members = Vec::from_iter(cx.node_ids().map(|node| cx.judge.raft.node(node.0).members.configuration()));
-    let quorum = clique::core(&members, |node| acts(cx, node) && faults.is_well(node.0), are_linked)?;
-    cx.node_ids()
-        .all(|node| quorum.contains(&node) || !acts(cx, node) || !may_disturb(protocol, cx, node.0, &quorum))
-        .then_some(quorum)
+    let quorum = clique::core(&members, |node| acts(cx, node) && faults.is_well(node.0), are_linked);
+    let is_overdue = cx.now_ns() - cx.judge.raft.applied_at_ns > usual_bound_ns(cx.plan);
+    cx.excuses(Excuse::OutageWithoutQuorum, is_overdue && quorum.is_none());
+
+    let quorum = quorum?;
+    let is_disturbed =
+        cx.node_ids().any(|node| !quorum.contains(&node) && acts(cx, node) && may_disturb(protocol, cx, node.0, &quorum));
+    cx.excuses(Excuse::OutageBesideOutsider, is_overdue && is_disturbed);
+    (!is_disturbed).then_some(quorum)
 }
 
 /// Returns whether a running node outside the quorum may keep it from serving. Pre-vote does not stop a node that is a candidate

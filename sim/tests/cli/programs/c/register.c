@@ -1,6 +1,7 @@
 // A durable register and its client, with the mistakes of a set-up. `idle` and `exit CODE` print their further arguments.
 #include "show.h"
 #include <arpa/inet.h>
+#include <signal.h>
 
 #define HAS(name) (count > 2 && !strcmp(words[2], name))
 
@@ -8,9 +9,13 @@ static struct sockaddr_in address(const char *ip) {
     return (struct sockaddr_in){AF_INET, htons(7000), {inet_addr(ip)}};
 }
 
+static void stop(int signal) { abort(); }
+static void crash(int signal) { *(volatile int *)8 = 0; }
+
 static int serve(int count, char **words) {
     struct sockaddr_in own = address(HAS("localhost") ? "127.0.0.1" : "0.0.0.0");
     int file = open("value", O_RDWR | O_CREAT, 0600), listener = socket(AF_INET, SOCK_STREAM, 0), value;
+    if (HAS("aborts") || HAS("crashes")) signal(SIGTERM, HAS("aborts") ? stop : crash);
     if (HAS("once") && read(file, &value, 4) > 0) pause();
     if (bind(listener, (void *)&own, sizeof own) || listen(listener, 8)) return 1;
     puts("serving");

@@ -25,6 +25,7 @@ use squall_raft::node::request::Reply;
 use squall_raft::observation::{Observation, Refusal};
 
 use super::{At, Check, Fact, Known};
+use crate::fault_model::checks::{changed_member, impostor};
 
 /// The last message that any running node has taken. All that it leads to, such as its refusal, comes before the next message.
 #[derive(Clone, Copy, Debug)]
@@ -76,7 +77,7 @@ pub struct Claims(Option<Taken>);
 impl Check<Fact<'_>, Known<'_>> for Claims {
     #[inline(always)] // The caller knows the kind of the fact, so a single arm remains.
     fn judge(&mut self, at @ At { node, .. }: At, fact: Fact<'_>, known: &Known<'_>) -> Option<Box<Violation>> {
-        let is_impostor = |taken: &Taken| known.sight.disks.is_impostor(taken.by);
+        let is_impostor = |taken: &Taken| impostor(known.sight, taken.by);
         let ((ns, event), claim) = match fact {
             Fact::Sent { message, .. } => ((at.ns, at.event), of_message(node, message)?),
             Fact::Replied { reply, .. } => ((at.ns, at.event), of_reply(node, reply)?),
@@ -84,8 +85,9 @@ impl Check<Fact<'_>, Known<'_>> for Claims {
             Fact::Arrived => self.0.take().filter(|taken| !is_impostor(taken)).map(|taken| (taken.at, taken.handled()))?,
             Fact::Observed(&Observation::Refused { reason }) => {
                 let taken = self.0.take()?;
-                let is_of_earlier_life =
-                    known.nodes.has_regrouped && matches!(reason, Refusal::WrongReceiver | Refusal::UnknownSender);
+                let is_of_earlier_life = known.nodes.has_regrouped
+                    && matches!(reason, Refusal::WrongReceiver | Refusal::UnknownSender)
+                    && changed_member(known.sight, if reason == Refusal::WrongReceiver { taken.by } else { taken.from });
                 // An older copy of a folder does not know what the real member has asked for.
                 let has_forgotten = reason == Refusal::Unasked && is_impostor(&taken);
                 ((at.ns, at.event), taken.refused(reason).filter(|_| !is_of_earlier_life && !has_forgotten)?)

@@ -19,6 +19,7 @@ use squall_raft::store::format::SegmentId;
 use squall_raft::types::LogId;
 
 use super::{At, Check, Fact, Known, broken, position};
+use crate::fault_model::checks::faulty_disk;
 use crate::plan::Plan;
 use crate::systems::squall::settings;
 
@@ -57,8 +58,8 @@ impl Check<Fact<'_>, Known<'_>> for Compaction {
             Fact::Observed(Observation::StatePersisted { last }) => {
                 self.taken = if self.has_period_bytes { (0, 0, 0) } else { (node, ns, last.index.0) };
             }
-            Fact::Observed(Observation::Purged { through }) if known.sight.disks.is_sound(node) => {
-                return self.purged(ns, node, through.0);
+            Fact::Observed(Observation::Purged { through }) => {
+                return self.purged(ns, node, through.0).filter(|_| !faulty_disk(known.sight, node));
             }
             Fact::DiskBegan(what) => return self.disk_began(node, what),
             Fact::DiskEnded { what, .. } => self.disk_ended(node, what),
@@ -170,7 +171,7 @@ impl Compaction {
         self.reads.retain(|(by, _)| *by != node);
     }
 
-    /// Judges a purge of a node with a sound disk. One that follows a leader's snapshot covers more than the node's own.
+    /// Judges a purge. One that follows a leader's snapshot covers more than the node's own.
     fn purged(&mut self, at_ns: u64, node: u64, through: u64) -> Option<Box<Violation>> {
         self.heads.insert(node, through);
         let (by, taken_ns, last) = self.taken;

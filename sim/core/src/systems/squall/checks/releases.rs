@@ -1,7 +1,7 @@
 //! A node that hears a member of an older release does without what that release lacks: purges, leases and reads at followers.
 //!
 //! That member is the present engine behind the older release's network format, so it would come to no harm. The rule is judged
-//! until the members first change. Not here: the format (`arena::madsim`).
+//! until an admin request changes the place of that member. Not here: the format (`arena::madsim`).
 
 use std::collections::BTreeSet;
 
@@ -11,6 +11,7 @@ use squall_raft::observation::Observation;
 use squall_raft::server::codec::{KINDS_AT_FIRST, KINDS_WITH_CHANGES, KINDS_WITH_DETAILS};
 
 use super::{At, Check, Fact, Known, broken, position};
+use crate::fault_model::checks::changed_member;
 
 /// The older members that each node has heard.
 #[derive(Clone, Debug, Default)]
@@ -25,10 +26,10 @@ impl Check<Fact<'_>, Known<'_>> for Releases {
         let driver = known.nodes.driver.as_ref()?;
         match fact {
             Fact::Sent { to, message } => return self.sent(node, to, message, driver.older_kinds),
-            Fact::Took { from, message, .. } if !known.nodes.has_regrouped => {
+            Fact::Took { from, message, .. } if driver.is_older(position(from), known.nodes.boot(from)) => {
                 let is_present = known.nodes.admissions.is_of_present_start(from, message);
-                self.heard
-                    .extend((is_present && driver.is_older(position(from), known.nodes.boot(from))).then_some((node, from)));
+                let may_have_left = known.nodes.has_regrouped && changed_member(known.sight, from);
+                self.heard.extend((is_present && !may_have_left).then_some((node, from)));
             }
             Fact::Observed(observation) => return self.observed(node, observation, driver.older_kinds),
             Fact::Booted => self.forget(node),

@@ -8,6 +8,7 @@ use squall_raft::message::{Body, Message};
 use squall_raft::observation::Observation;
 
 use super::{At, Check, Fact, Known, broken};
+use crate::fault_model::checks::changed_member;
 
 /// This check keeps nothing.
 #[derive(Clone, Debug)]
@@ -42,19 +43,20 @@ fn sent(node: u64, message: &Message, known: &Known<'_>) -> Option<Box<Violation
 #[inline]
 fn observed(At { ns, node, .. }: At, observation: &Observation, known: &Known<'_>) -> Option<Box<Violation>> {
     let disks = &known.sight.disks;
+    let was_changed = |member| known.nodes.has_regrouped && changed_member(known.sight, member);
     match *observation {
         // Without a stamp, one flipped bit makes the last frame look torn.
-        Observation::Recovered { .. } if known.nodes.shadow(node)?.lacks_stamp() && !disks.was_damaged(node) => {
+        Observation::Recovered { .. } if known.nodes.shadow(node)?.lacks_stamp() => {
             broken(Property::AcknowledgedDurable, node, "relies on a last frame that lacks a stamp")
         }
         Observation::RotFound { id } => disks.found_rot(node, ns, id.index.0).judge().err(),
         Observation::StateLost { .. } => disks.gave_up(node, ns, "its state is lost").judge().err(),
         Observation::Repaired { .. } => unexplained(node, "a repair", known),
         // The earlier process of a renewed member may have answered for its empty folder.
-        Observation::FollowerLostEntries { follower, .. } if !known.nodes.has_regrouped => {
-            unexplained(node, &format!("that node {follower} has lost entries"), known)
+        Observation::FollowerLostEntries { follower, .. } => {
+            unexplained(node, &format!("that node {follower} has lost entries"), known).filter(|_| !was_changed(follower.0))
         }
-        Observation::EntriesLost { .. } if !known.nodes.has_regrouped => unexplained(node, "lost entries", known),
+        Observation::EntriesLost { .. } => unexplained(node, "lost entries", known).filter(|_| !was_changed(node)),
         Observation::ReplicasDiffer { .. } => broken(Property::StateMachineSafety, node, "reports a replica that differs"),
         _ => None,
     }

@@ -3,7 +3,7 @@
 //! * A follower that has acknowledged all entries of a snapshot gets it only if it has reported damage.
 //! * A part is sent again only if the follower asks for it, or has answered several heartbeats in its place.
 //!
-//! A run is judged only until its members change. Not here: appends ([`super::pipelines`]).
+//! Not here: appends ([`super::pipelines`]).
 
 use std::collections::BTreeMap;
 
@@ -38,8 +38,11 @@ impl Check<Fact<'_>, Known<'_>> for Shipments {
             Fact::Sent { to, message: Message { envelope, body: Body::Snapshot { part } } } => {
                 // A leader's records begin anew when the members change, and when a follower has lost entries.
                 let (pipelines, term) = (&known.counts.pipelines, envelope.term.0);
-                if !known.nodes.has_regrouped && !pipelines.has_lost(node, to, term) {
-                    return self.sent(envelope, part, pipelines.acknowledged(node, to, term).1);
+                if !pipelines.has_lost(node, to, term) {
+                    let (_, matched) = pipelines.acknowledged(node, to, term);
+                    return self
+                        .sent(envelope, part, matched)
+                        .filter(|_| !known.nodes.may_forget(known.sight, node, to, matched));
                 }
             }
             _ => {}

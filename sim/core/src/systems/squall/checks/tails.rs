@@ -7,6 +7,7 @@ use squall_checkers::violation::{Property, Violation};
 use squall_raft::message::{Body, Message};
 
 use super::{At, Check, Fact, Known, broken, position};
+use crate::fault_model::checks::faulty_disk;
 
 /// For each node: the highest term of a leader that it has heard, and the highest index that this leader has named to it.
 /// A restart changes nothing, because a log that ends in an entry of the leader's term is equal to the leader's.
@@ -19,9 +20,9 @@ impl Check<Fact<'_>, Known<'_>> for Tails {
         match fact {
             Fact::Sent { message, .. } => {
                 // A node that has lost its state has purged more than it has applied.
-                let (raft, disks) = (known.raft, &known.sight.disks);
-                return self
-                    .sent(node, message, || if disks.is_sound(node) { raft.last_applied(node) } else { raft.last_committed() });
+                let violation = self.sent(node, message, || known.raft.last_applied(node))?;
+                let is_committed = self.sent(node, message, || known.raft.last_committed()).is_none();
+                return (!is_committed || !faulty_disk(known.sight, node)).then_some(violation);
             }
             Fact::Took { message, .. } => self.took(node, message),
             Fact::OtherFolder { is_earlier: false } => self.begin_anew(node),

@@ -40,6 +40,7 @@ use super::hooks::EngineHooks;
 use super::subject::Subject;
 use crate::disk::Disk;
 use crate::entropy::v1::{between, mix};
+use crate::fault_model::Excuse;
 use crate::run::context::Context;
 use crate::run::text::DiskOpText;
 use crate::scenario::Capability;
@@ -68,7 +69,8 @@ impl<S: Subject> EngineHooks<S> {
         let judge = |disk: &Disk| {
             drill(&self.copy_of(node, disk), key)?;
             // A misdirected write may show only after a power loss. A database may have state that this disk lacks.
-            if !disk.is_intact() || cx.judge.sight.disks.was_damaged(node.0) || cx.plan.engine.database {
+            let is_damaged = !disk.is_intact() || cx.judge.sight.disks.was_damaged(node.0);
+            if cx.plan.engine.database || cx.excuses(Excuse::DrillOnFaultyDisk, is_damaged) {
                 return Ok(());
             }
             catch_ups::judge(disk, &self.configs[&node], &|| self.subject.machine(), key)
@@ -95,8 +97,8 @@ impl<S: Subject> EngineHooks<S> {
         for (node, op) in cx.judge.disk_ops.as_mut().map(std::mem::take).unwrap_or_default() {
             let key = mix(cx.plan.seed, node, cx.events(), 1, 0);
             // In an arena without single disk operations, the disk has moved on.
-            let is_known = !self.abilities.cannot.contains(&Capability::DiskOps) && cx.judge.sight.disks.has_never_failed(node);
-            if !is_known {
+            let is_known = !self.abilities.cannot.contains(&Capability::DiskOps);
+            if !is_known || cx.excuses(Excuse::DrillOnFaultyDisk, !cx.judge.sight.disks.has_never_failed(node)) {
                 continue;
             }
             audit_frame(cx, NodeId(node), &op);

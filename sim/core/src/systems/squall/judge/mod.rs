@@ -35,6 +35,7 @@ use super::settings;
 use crate::arena::{DriverLimits, Watch};
 use crate::clock::RATE_PPM_TRUE;
 use crate::disk::{Disk, DiskFault};
+use crate::fault_model::checks::changed_member;
 use crate::plan::Plan;
 use crate::run::sight::{Sight, position};
 use crate::scenario::Mark;
@@ -83,6 +84,8 @@ pub struct Nodes {
     shadows: Vec<ShadowLog>,
     boots: Vec<u64>,
     lives: Vec<Incarnation>,
+    /// The highest entry with which the members of each node have changed.
+    changed_at: Vec<u64>,
 }
 
 impl Nodes {
@@ -112,6 +115,11 @@ impl Nodes {
         self.lives.get(position(node)).copied().unwrap_or_default()
     }
 
+    /// Returns whether a leader may have begun its record of a follower anew, since that one has acknowledged an index.
+    pub fn may_forget(&self, sight: &Sight, leader: u64, follower: u64, acknowledged: u64) -> bool {
+        acknowledged < self.changed_at[position(leader)] && changed_member(sight, follower)
+    }
+
     /// True if a node runs the first release, which has no snapshots and repairs nobody.
     pub fn runs_first_release(&self, node: u64) -> bool {
         self.driver.is_some_and(|driver| driver.older_kinds == KINDS_AT_FIRST && driver.is_older(position(node), self.boot(node)))
@@ -130,6 +138,7 @@ impl Judge {
             replicas: settings::replicas(plan),
             shadows: (1..=plan.nodes).map(ShadowLog::new).collect(),
             boots: (0..plan.nodes).map(|_| 0).collect(),
+            changed_at: (0..plan.nodes).map(|_| 0).collect(),
             lives: (0..plan.nodes).map(|_| Incarnation(0)).collect(),
         };
         Self {

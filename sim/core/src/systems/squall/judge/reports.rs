@@ -91,7 +91,9 @@ impl Judge {
                 self.see(at, &Seen::Commit { node, term: term.0, index: index.0 });
                 self.sight.happened(Event::Commit, node);
             }
-            Observation::MembersChanged { is_joint, .. } => {
+            Observation::MembersChanged { is_joint, index } => {
+                let changed_at = &mut self.nodes.changed_at[position(node)];
+                *changed_at = index.0.max(*changed_at);
                 self.nodes.has_regrouped = true;
                 self.may_have_regrouped(node);
                 self.reached(if is_joint { Mark::TwoSetsOfVoters } else { Mark::MembersChanged }, Event::MembersChanged, node);

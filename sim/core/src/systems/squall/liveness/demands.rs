@@ -19,12 +19,13 @@ use squall_raft::node::request::Request;
 use squall_raft::node::{Node, duration_ns};
 use squall_raft::types::{LogIndex, NodeId};
 
+use crate::fault_model::{Excuse, progress};
 use crate::plan::Plan;
 use crate::run::clique::holds_quorum;
 use crate::run::context::Context;
 use crate::run::subject::Subject;
 use crate::scenario::{Mark, Nanos, Range};
-use crate::system::Standing;
+use crate::system::{Hooks as _, Standing};
 use crate::systems::squall::hooks::EngineHooks;
 use crate::systems::squall::operator::members::is_witness;
 
@@ -58,8 +59,11 @@ impl<S: Subject> EngineHooks<S> {
             probe(cx);
         }
         let is_overdue = facts.is_overdue();
+        let without_extra_time = EndOfRun { bound_election_timeouts: cx.plan.settle_election_timeouts, ..facts.clone() };
+        cx.excuses(Excuse::SlowCatchUp, !is_overdue && without_extra_time.is_overdue() && facts.judge().is_err());
+
         // The core was chosen before the election, which may have left a member behind that its quorum needs. A late step of a
-        // change may also rely on a voter that has died a moment before. Its leader cannot know that.
+        // change may also rely on a voter that has died a moment before. The check `quorums` bounds that moment.
         let core = &cx.healing().core;
         let lacks_quorum = |node: &NodeId| is_left_behind(cx, *node) || !holds_quorum(&self.members_of(cx, *node), core);
         if is_overdue && core.iter().any(lacks_quorum) && cx.core_or_end(self).is_none() {
@@ -86,6 +90,7 @@ impl<S: Subject> EngineHooks<S> {
         let replicas: Vec<NodeId> =
             core.iter().copied().filter(|node| !is_witness(cx.plan, *node) && head_and_last(node).1 >= head).collect();
         self.configurations(cx).iter().all(|members| replicas.iter().any(|node| members.is_voter(*node)))
+            || !progress::witness_ahead(cx)
     }
 
     /// Updates the tenure. Terms only rise, so the same leader in the same term has led without a break.
@@ -119,6 +124,7 @@ impl<S: Subject> EngineHooks<S> {
         let faults_stay = cx.faults().any_in_force() || cx.node_ids().any(|node| cx.is_damaged(self, node));
         let reign_ns = self.tenure.map_or(0, |tenure| cx.now_ns() - tenure.since_ns);
         let owed = cx.judge.checks.obligations.owed(|node| self.orders_that_may_wait(cx, NodeId(node)));
+        let catch_up_ns = if cx.judge.nodes.has_regrouped { progress::catch_up_ns(cx, self.backlog) } else { 0 };
         EndOfRun {
             leader: self.tenure.map(|tenure| tenure.leader),
             reign_ns: faults_stay.then_some(reign_ns),
@@ -130,21 +136,10 @@ impl<S: Subject> EngineHooks<S> {
             replicas: self.replicas(cx),
             elapsed_ns: cx.now_ns().saturating_sub(cx.healing().at_ns),
             election_timeout_ns: cx.plan.engine.election_timeout.high.0,
-            bound_election_timeouts: cx
-                .plan
-                .settle_election_timeouts
-                .saturating_add(self.replay_election_timeouts(cx.plan) + self.catch_up_election_timeouts(cx)),
+            bound_election_timeouts: cx.plan.settle_election_timeouts.saturating_add(
+                self.replay_election_timeouts(cx.plan) + catch_up_ns.div_ceil(cx.plan.engine.election_timeout.high.0),
+            ),
         }
-    }
-
-    /// The election timeouts that a member which was away needs to get the whole log, if each append has one entry and they do not overlap.
-    /// Without it, the others may have gone on as fast as they could.
-    fn catch_up_election_timeouts(&self, cx: &Context<'_, S>) -> u64 {
-        if !cx.judge.nodes.has_regrouped {
-            return 0;
-        }
-        let round_trip_ns = cx.plan.network.latency.high.0.saturating_mul(2).saturating_add(cx.plan.disk.fsync.high.0);
-        self.backlog.saturating_mul(round_trip_ns).div_ceil(cx.plan.engine.election_timeout.high.0)
     }
 
     /// The election timeouts that two nodes need, one after the other, to apply the whole log again. A restarted node does so.
@@ -167,31 +162,31 @@ impl<S: Subject> EngineHooks<S> {
             let in_core = cx.healing().core.contains(node) && members.contains(*node);
             *node == leader || in_core && cx.faults().are_linked(leader.0, node.0)
         };
-        // A member with a damaged disk may halt. If it takes part, it must get from the others what it has lost.
-        let must_mend = |node: &NodeId| {
-            let takes_part =
-                cx.judge.sight.cluster.get(node.0).is_some_and(|view| view.running) && !self.lost.contains_key(&node.0);
-            // Only a snapshot replaces a segment that a misdirected write has left with a hole, or that has lost more than payloads.
-            // The same holds for a damaged snapshot, which a witness can have although state machines refuse all.
-            let lacks_state = || cx.with_process(*node, |process| process.core().is_some_and(Core::lacks_state)) == Some(true);
-            let is_beyond_repair = cx.plan.engine.refused_snapshots_ppm == 1_000_000
-                && (cx.judge.sight.disks.wrote_astray(node.0)
-                    || cx.is_damaged(self, *node) && (lacks_state() || self.has_broken_segment(cx, *node)));
-            let knows_repairs = !cx.judge.nodes.runs_first_release(leader.0) && !cx.judge.nodes.runs_first_release(node.0);
-            let can_be_served = !is_beyond_repair && knows_repairs;
-            takes_part && members.contains(*node) && can_be_served && !cx.faults().any_in_force()
-        };
+        let must_mend = |node: &NodeId| members.contains(*node) && self.must_mend(cx, leader, *node);
         cx.node_ids().filter(|node| is_reached(node) && cx.is_well(self, *node) || must_mend(node)).collect()
+    }
+
+    /// Returns whether a member outside the core must get from its leader what it has lost. It may halt instead, if more than
+    /// payloads are damaged.
+    fn must_mend(&self, cx: &Context<'_, S>, leader: NodeId, node: NodeId) -> bool {
+        let runs = cx.judge.sight.cluster.get(node.0).is_some_and(|view| view.running) && !self.lost.contains_key(&node.0);
+        if progress::fault_hinders_repair(cx, leader, node) || !runs && !self.can_repair(cx, node) {
+            return false;
+        }
+
+        let lacks_state = || cx.with_process(node, |process| process.core().is_some_and(Core::lacks_state)) == Some(true);
+        let is_beyond_repair = progress::refuses_all_snapshots(cx)
+            && (cx.judge.sight.disks.wrote_astray(node.0) || lacks_state() || self.has_broken_segment(cx, node))
+            && progress::refused_snapshots(cx, self, node);
+        !is_beyond_repair && !first_release(cx, leader) && !first_release(cx, node)
     }
 
     /// A node that must be up to date, and whose log still lacks a payload. Its indexes and its state do not show that.
     fn unmended(&self, cx: &Context<'_, S>) -> Verdict {
-        if self.tenure.is_some_and(|tenure| cx.judge.nodes.runs_first_release(tenure.leader)) {
-            return Ok(()); // That release repairs nobody.
-        }
         let lost = |process: &Node<S::Machine>| process.core()?.log().lost_behind(LogIndex(0));
         let found = self.equal_ones(cx).into_iter().find_map(|node| Some((node, cx.with_process(node, lost)??)));
-        found.map_or(Ok(()), |(node, id)| {
+        let is_excused = || self.tenure.is_some_and(|tenure| first_release(cx, NodeId(tenure.leader)));
+        found.filter(|_| !is_excused()).map_or(Ok(()), |(node, id)| {
             Err(Violation::new(
                 Property::Liveness,
                 format!("node {node} has not repaired its damaged entry {id} after the healing"),
@@ -242,6 +237,11 @@ fn probe<S: Subject>(cx: &mut Context<'_, S>) {
     cx.request(to, Request::Register);
 }
 
+/// See [`Excuse::FirstRelease`].
+fn first_release<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> bool {
+    cx.excuses(Excuse::FirstRelease, cx.judge.nodes.runs_first_release(node.0))
+}
+
 /// True if a node lacks entries that another node has purged, and it or its leader has gone back to a release without snapshots.
 pub(crate) fn is_left_behind<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> bool {
     let went_back = |node: &NodeId| cx.judge.nodes.runs_first_release(node.0) && cx.judge.nodes.boot(node.0) > 1;
@@ -251,9 +251,9 @@ pub(crate) fn is_left_behind<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> b
     let is_ahead = |other: NodeId| other != node && purged(other).is_some_and(|head| head > committed().unwrap_or(0));
     let leader = || cx.with_process(node, |process| process.core()?.leader()).flatten();
     if went_back(&node) {
-        return cx.node_ids().any(is_ahead);
+        return cx.excuses(Excuse::FirstRelease, cx.node_ids().any(is_ahead));
     }
-    cx.plan.engine.older_again > 0 && leader().filter(went_back).is_some_and(is_ahead)
+    cx.plan.engine.older_again > 0 && cx.excuses(Excuse::FirstRelease, leader().filter(went_back).is_some_and(is_ahead))
 }
 
 /// Notes once that a healed cluster has such a node.

@@ -14,6 +14,7 @@ use squall_raft::node::request::Request;
 use squall_raft::types::NodeId;
 
 use crate::disk::Disk;
+use crate::fault_model::checks::disk_error;
 use crate::plan::{Op, Plan};
 use crate::run::context::Context;
 use crate::run::sight::marks::Marks;
@@ -130,5 +131,5 @@ fn audited<S: Subject>(cx: &Context<'_, S>, is_idle: bool) -> Option<Box<Violati
 /// A file that nobody needs on a node's disk, unless the disk did something wrong.
 fn stray_file<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> Option<String> {
     let audit = |disk: &Disk| cx.with_process(node, |process| process.audit_files(disk.names()).err()).flatten();
-    if cx.judge.sight.disks.went_wrong(node.0) { None } else { cx.with_disk(node, audit).flatten() }
+    cx.with_disk(node, audit).flatten().filter(|_| !disk_error(&cx.judge.sight, node.0))
 }

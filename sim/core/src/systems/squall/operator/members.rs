@@ -5,11 +5,13 @@
 use squall_raft::core::role::Role;
 use squall_raft::membership::{Change, Configuration};
 use squall_raft::node::Node;
+use squall_raft::node::request::Request;
 use squall_raft::store::snapshot::{Records, SnapshotHeader, file_name};
 use squall_raft::types::NodeId;
 
 use crate::disk::Disk;
 use crate::entropy::v1::mix;
+use crate::fault_model::Excuse;
 use crate::plan::Plan;
 use crate::run::context::Context;
 use crate::run::subject::Subject;
@@ -92,7 +94,7 @@ impl<S: Subject> EngineHooks<S> {
             }
             _ => None,
         };
-        if self.lost.is_empty() { u64::from(cx.with_process(node, waits).flatten() == Some(true)) } else { u64::MAX }
+        u64::from(cx.with_process(node, waits).flatten() == Some(true))
     }
 
     /// True if a change leaves no quorum of intact disks. No progress could be demanded after it.
@@ -101,7 +103,7 @@ impl<S: Subject> EngineHooks<S> {
             let damaged = next.voters().iter().filter(|voter| cx.is_damaged(self, **voter)).count();
             damaged * 2 >= next.voters().len()
         };
-        change.apply_to(&self.members_of(cx, leader)).is_ok_and(has_no_quorum)
+        cx.excuses(Excuse::LastIntactQuorum, change.apply_to(&self.members_of(cx, leader)).is_ok_and(has_no_quorum))
     }
 
     fn draw_change(&self, cx: &Context<'_, S>, leader: NodeId, nodes: &[u64], key: u64) -> Change {
@@ -146,6 +148,15 @@ impl<S: Subject> EngineHooks<S> {
     }
 }
 
+/// Sends an admin request, and notes the nodes whose place it names.
+pub(super) fn send<S: Subject>(cx: &mut Context<'_, S>, to: NodeId, request: Request) {
+    if let Request::Change(change) = &request {
+        let named = [&change.voters, &change.witnesses, &change.learners, &change.gone, &change.renewed];
+        cx.judge.sight.changed_members.extend(named.into_iter().flatten().map(|node| node.0));
+    }
+    cx.request(to, request);
+}
+
 fn first_members(plan: &Plan) -> Configuration {
     settings::members(plan).expect("a cluster has nodes")
 }
@@ -166,14 +177,19 @@ pub(crate) fn look_at_snapshots<S: Subject>(cx: &mut Context<'_, S>) {
         let first = |disk: &Disk| {
             let mut bytes = vec![0; HEADER_BYTES];
             let len = disk.promised(&file_name(last))?.read(0, &mut bytes);
-            let mut records = Records::default();
-            records.add(&bytes[..len]);
-            SnapshotHeader::decode(&records.take_record().ok()??).ok()
+            snapshot_header(&bytes[..len])
         };
         if let Some(header) = cx.with_disk(NodeId(node), first).flatten() {
             cx.judge.check_rare(cx.at(NodeId(node)), Fact::Saved(&header));
         }
     }
+}
+
+/// The header at the start of a snapshot, or of the note in a database.
+pub(crate) fn snapshot_header(bytes: &[u8]) -> Option<SnapshotHeader> {
+    let mut records = Records::default();
+    records.add(&bytes[..bytes.len().min(HEADER_BYTES)]);
+    SnapshotHeader::decode(&records.take_record().ok()??).ok()
 }
 
 /// The nodes that lead. Two may do so at once, and each has its own operator.

@@ -79,7 +79,7 @@ impl<S: Subject> EngineHooks<S> {
                 let may_be_lost = cx.plan.network.loss_ppm > 0;
                 self.open_orders.0.push(OpenOrder { fault, node: node.0, request: request.clone(), may_be_lost });
             }
-            cx.request(node, request);
+            super::members::send(cx, node, request);
         }
     }
 

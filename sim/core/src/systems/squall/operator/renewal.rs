@@ -9,7 +9,7 @@ use squall_raft::node::Node;
 use squall_raft::node::request::Request;
 use squall_raft::types::{Incarnation, NodeId};
 
-use super::members::{leaders, with_new_address};
+use super::members::{leaders, send, with_new_address};
 use crate::disk::Disk;
 use crate::entropy::v1::mix;
 use crate::run::context::Context;
@@ -67,7 +67,7 @@ impl<S: Subject> EngineHooks<S> {
                     let orders = members.iter().flat_map(|members| leaders.iter().map(move |leader| (*leader, members)));
                     for (leader, members) in orders {
                         let request = Request::Change(change.clone().only_if(members.clone()));
-                        cx.request(leader, request);
+                        send(cx, leader, request);
                     }
                 }
             },

@@ -5,6 +5,7 @@
 
 use std::ops::Range;
 
+use squall_raft::process::FileName;
 use squall_raft::store::format::SegmentId;
 use squall_raft::store::inspect::{Found, Walk};
 use squall_raft::store::reader::{Frame, Record};
@@ -43,6 +44,22 @@ pub fn find(disk: &Disk, place: RotPlace) -> Option<(SegmentId, Range<u64>)> {
             found
         }
     }
+}
+
+/// Returns whether all damage of a disk lies in the payloads of entries. The atlas has then left their copies on other disks.
+pub fn has_only_damaged_payloads<S: System>(cx: &Context<'_, S>, node: NodeId) -> bool {
+    let payloads = |name: &FileName, content: &Content| {
+        let mut places = Vec::new();
+        if SegmentId::parse(name).is_some() {
+            each_frame(content, |frame| {
+                let entries = (0..frame.records.len()).filter(|number| matches!(frame.records[*number], Record::Entry(_)));
+                places.extend(entries.filter_map(|number| frame.payload_place(number)));
+            });
+        }
+        places
+    };
+    let is_inside_atlas = cx.plan.faults.iter().all(|fault| !fault.outside_atlas);
+    is_inside_atlas && cx.with_disk(node, |disk| !disk.is_intact() && disk.is_damaged_only_in(payloads)) == Some(true)
 }
 
 /// The promised segments of a disk, the oldest one first.

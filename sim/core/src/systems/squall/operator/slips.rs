@@ -22,6 +22,7 @@ use squall_raft::types::{LogId, NodeId, Peer};
 use super::members::is_witness;
 use super::tail::{self, Tail};
 use crate::disk::{Content, Disk, DiskFault, SlipKind};
+use crate::fault_model::Excuse;
 use crate::plan::Plan;
 use crate::run::clique::holds_quorum;
 use crate::run::context::Context;
@@ -198,6 +199,7 @@ impl<S: Subject> EngineHooks<S> {
                 Slip::FirstMembers(voters) => (SlipKind::FirstMembers, self.edit_members(cx, node, &voters, is_free)),
             };
             if let Some(happened) = happened {
+                cx.excuses(Excuse::UndetectableMistake, !happened);
                 cx.slipped(node, fault, kind, happened);
             }
         }
@@ -309,7 +311,8 @@ impl<S: Subject> EngineHooks<S> {
         let original = self.folder(cx, node)?;
         // A node that has forgotten the member accepts the clone, and then refuses the original for ever.
         let may_mislead = !is_free && self.slips.nodes.iter().any(|(other, slips)| *other != node.0 && slips.may_forget);
-        let is_allowed = backup.map(|backup| !may_mislead && self.impose(cx, node, backup, is_free));
+        let is_allowed =
+            backup.map(|backup| !cx.excuses(Excuse::LostMemory, may_mislead) && self.impose(cx, node, backup, is_free));
         let slips = self.slips.of(node);
         slips.original = (is_allowed != Some(false)).then_some((fault, original));
         slips.was_cloned |= slips.original.is_some();

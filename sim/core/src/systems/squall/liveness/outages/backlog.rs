@@ -4,7 +4,7 @@
 //! A healthy node works its backlog off at half the speed that its link and the limits of
 //! the engine allow. The model never asks how far a node really is, so an engine that wastes its link gets no more time.
 //!
-//! Not here: which nodes are healthy ([`crate::systems::raft::outages`]).
+//! Not here: which nodes are healthy ([`crate::fault_model::outages`]).
 
 use squall_raft::node::{Node, Work};
 use squall_raft::types::{LogId, NodeId};

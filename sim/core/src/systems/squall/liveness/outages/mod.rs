@@ -20,10 +20,11 @@ use squall_raft::types::NodeId;
 
 pub(crate) use self::backlog::Backlog;
 use self::writes::Asked;
+use crate::fault_model::Excuse;
+use crate::fault_model::outages::{Outage, acts};
 use crate::run::context::Context;
 use crate::run::subject::Subject;
 use crate::scenario::Nanos;
-use crate::systems::raft::outages::{Outage, acts};
 use crate::systems::squall::hooks::EngineHooks;
 
 impl<S: Subject> EngineHooks<S> {
@@ -70,7 +71,7 @@ impl<S: Subject> EngineHooks<S> {
             (!waits_for_clients || outage.asked == agreed) && cx.clients.iter().any(|client| client.unanswered().is_some());
         let catches_up =
             !self.can_go_on_without_backlog(cx, &outage.quorum) || leader.is_some_and(|node| applies_slowly(cx, node));
-        if is_wanted && (outages.is_stated() || !catches_up) {
+        if is_wanted && !outages.excuses(cx, Excuse::OutageDuringBacklog, catches_up && !outages.is_stated()) {
             outage.counted_ns += span_ns;
         }
         Some(outage)

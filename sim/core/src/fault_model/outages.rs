@@ -7,6 +7,7 @@ use squall_checkers::violation::{Property, Violation};
 use squall_raft::observation::RoleKind;
 use squall_raft::types::NodeId;
 
+use super::Excuse;
 use crate::plan::{Network, Plan};
 use crate::run::clique;
 use crate::run::record::text::Seconds;
@@ -46,6 +47,8 @@ pub struct Outages {
     /// The time of the next look.
     pub due_ns: u64,
     looked_ns: u64,
+    /// The time of the last look that has found an answered write.
+    served_ns: u64,
     interval_ns: u64,
     bound_ns: u64,
     /// The scenario's own bound. A short one holds only from the first answer on.
@@ -66,6 +69,7 @@ pub struct Outage {
 }
 
 impl Outage {
+    /// An outage of which no time has counted yet.
     pub const fn new(since_ns: u64, quorum: Vec<NodeId>) -> Self {
         Self { since_ns, counted_ns: 0, quorum, asked: None }
     }
@@ -85,9 +89,10 @@ impl Outages {
             (plan.expect.ends().iter().filter_map(stated).max(), usual_bound_ns(plan).saturating_add(grace_ns));
         let later_ns = stated_ns.unwrap_or(usual_ns);
         let interval_ns = (plan.engine.election_timeout.high.0 / 2).min(later_ns / LOOKS_MIN).max(INTERVAL_NS_MIN);
-        Self { due_ns: 0, looked_ns: 0, interval_ns, bound_ns: later_ns.max(usual_ns), stated_ns, present: None }
+        Self { due_ns: 0, looked_ns: 0, served_ns: 0, interval_ns, bound_ns: later_ns.max(usual_ns), stated_ns, present: None }
     }
 
+    /// Returns whether the scenario states its own bound.
     pub const fn is_stated(&self) -> bool {
         self.stated_ns.is_some()
     }
@@ -114,8 +119,15 @@ impl Outages {
 
     /// Ends a look that has found an answered write.
     pub fn served<S: System>(&mut self, cx: &mut Context<'_, S>, has_quorum: bool) {
+        self.served_ns = cx.now_ns();
         self.bound_ns = self.stated_ns.unwrap_or(self.bound_ns);
         cx.judge.sight_mut().has_outage_bound |= has_quorum;
+    }
+
+    /// Returns `has_cause`. The excuse is counted only if no write was answered for longer than the bound.
+    pub fn excuses<S: System>(&self, cx: &Context<'_, S>, excuse: Excuse, has_cause: bool) -> bool {
+        cx.excuses(excuse, has_cause && cx.now_ns() - self.served_ns > self.bound_ns);
+        has_cause
     }
 
     /// Ends any other look, and fails the run if its outage is too long.
@@ -153,9 +165,12 @@ impl Outages {
         };
 
         let leader = cx.judge.sight().cluster.leader().map(NodeId);
-        let quorum = leader.and_then(|_| around(leader)).or_else(|| around(None))?;
+        let quorum = leader.and_then(|_| around(leader)).or_else(|| around(None)).filter(|quorum| hooks.has_enough(cx, quorum));
+        self.excuses(cx, Excuse::OutageWithoutQuorum, quorum.is_none());
+
+        let quorum = quorum?;
         let is_disturbed = cx.node_ids().any(|node| !quorum.contains(&node) && may_disturb(cx, node, &quorum, is_followed));
-        (hooks.has_enough(cx, &quorum) && !is_disturbed).then_some(quorum)
+        (!self.excuses(cx, Excuse::OutageBesideOutsider, is_disturbed)).then_some(quorum)
     }
 
     /// Returns whether a directed link is healthy. A narrow one is. A scenario that states a bound does so for its own weather.
