@@ -91,10 +91,13 @@ impl Facts {
         Some((broken.name.clone(), format!("these facts break the rule: {earlier}{shown}")))
     }
 
-    /// Notes for each rule whether it has seen a fact.
-    pub fn account(&self, rules: &[Rule], account: &mut Account) {
+    /// Notes for each rule whether it has seen a fact. A scenario may leave out the client that states those.
+    pub fn account(&self, rules: &[Rule], has_all_clients: bool, account: &mut Account) {
         for rule in rules {
-            account.demand(&format!("the rule {:?}", rule.name), self.0.iter().any(|kind| (rule.takes)(&*kind.values)));
+            let has_fact = self.0.iter().any(|kind| (rule.takes)(&*kind.values));
+            if has_fact || has_all_clients {
+                account.demand(&format!("the rule {:?}", rule.name), has_fact);
+            }
         }
     }
 

@@ -66,6 +66,7 @@ struct Parts {
     successes: Mutex<BTreeMap<String, Vec<bool>>>,
     /// The end of the safety phase.
     healing_ns: u64,
+    called_clients: Mutex<BTreeSet<String>>,
     /// The clients with a call after that time, and whether such a call has returned.
     healed_clients: Mutex<BTreeMap<String, bool>>,
     failed_tasks: Mutex<BTreeSet<String>>,
@@ -99,6 +100,7 @@ impl Deployed {
             comparisons,
             debts,
             healing_ns: plan.safety.0,
+            called_clients: Mutex::default(),
             healed_clients: Mutex::default(),
             failed_tasks: Mutex::default(),
             excuses: Excuses::default(),
@@ -195,7 +197,9 @@ impl Service for Deployed {
         let of_task = |name| (format!("{} (task {name})", Excuse::ClientError.name()), 1);
         account.excused.extend(lock(&self.0.failed_tasks).iter().cloned().map(of_task));
 
-        lock(&self.0.facts).account(&self.0.trial.app.new.actors.rules, account);
+        let actors = &self.0.trial.app.new.actors;
+        let has_all_clients = lock(&self.0.called_clients).len() >= actors.clients.len() + actors.remote_clients.len();
+        lock(&self.0.facts).account(&actors.rules, has_all_clients, account);
         for (name, has_returned) in &*lock(&self.0.healed_clients) {
             account.demand(&format!("the client {name:?} after the healing"), *has_returned);
         }

@@ -92,6 +92,7 @@ impl Deployed {
             Via::Outside(remote) => named(&self.actors(env).remote_clients, name).map(|client| client(remote, cx.clone())),
         };
         let Some(work) = work else { return Ok("skipped by the old version".to_owned()) };
+        lock(&self.0.called_clients).insert(name.to_owned());
         let is_healed = Origin::present().is_some_and(|now| now.at_ns >= self.0.healing_ns);
         if is_healed {
             lock(&self.0.healed_clients).entry(name.to_owned()).or_default();
