@@ -137,6 +137,10 @@ impl Core {
         if self.io.log.index > last {
             self.io.log = end;
         }
+        // Only a faulty leader replaces entries that it has sent itself. Its next heartbeat must not commit the removed ones.
+        if let Role::Follower(follower) = &mut self.role {
+            follower.tail = follower.tail.min(last);
+        }
         out.push(Effect::Observe(Observation::Truncated { last, from }));
         if was_damaged && !self.log.is_damaged() && end.index > LogIndex(0) {
             self.tell_of_repair(end, out);

@@ -78,3 +78,22 @@ fn writes_from_before_a_truncation_prove_only_their_own_entries_that_are_left() 
         assert_eq!(core.durable_log(), LogId::new(2, 3));
     }
 }
+
+#[test]
+fn a_leader_that_replaces_its_own_entries_commits_only_those_that_are_left() {
+    let members = Configuration::of_voters([1, 2, 3].map(NodeId)).expect("three voters");
+    let boot = Boot { now: LocalTime(0), entropy: 1, number: BootNumber(1) };
+    let mut core = Core::new(Config::new(ClusterId(7), NodeId(1), members), boot, Restored::default());
+    let [from, to] = [2, 1].map(|node| Peer { node: NodeId(node), ..Peer::default() });
+    let envelope = Envelope { cluster: ClusterId(7), from, to, term: Term(2), ..Envelope::default() };
+    let append = |term, last| {
+        let entries = (1..=last).map(|index| Entry { id: LogId::new(term, index), payload: Payload::Noop }).collect();
+        Body::Append { prev: LogId::default(), entries, commit: LogIndex(0) }
+    };
+
+    for body in [append(1, 3), append(2, 2), Body::Heartbeat { commit: LogIndex(3) }] {
+        core.handle(LocalTime(0), Input::Message { from: from.node, message: Message { envelope, body } }, &mut Vec::new());
+    }
+
+    assert_eq!((core.log.last(), core.commit), (LogId::new(2, 2), LogIndex(2)));
+}
