@@ -8,6 +8,14 @@
 #[expect(deprecated, reason = "it stays for those who use it")]
 pub use crate::deprecated::Bug;
 
+/// Returns whether the mutant of this name is active.
+macro_rules! mutant {
+    ($name:ident) => {
+        $crate::mutants::Mutant::$name.is_active()
+    };
+}
+pub(crate) use mutant;
+
 /// Names the mutants once, for the enum and for the list of all.
 macro_rules! mutants {
     ($($(#[doc = $doc:literal])+ $mutant:ident,)+) => {

@@ -14,6 +14,9 @@
 #![cfg_attr(docsrs, feature(doc_cfg))]
 #![cfg_attr(all(feature = "mutants", feature = "driver"), expect(clippy::disallowed_macros, reason = "the mutant of a handle"))]
 
+#[macro_use]
+mod mutant_switch;
+
 pub mod types;
 
 pub mod entry;

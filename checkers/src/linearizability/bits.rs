@@ -4,7 +4,7 @@
 //! Read next: `config`.
 
 use crate::intern::mix;
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 
 /// A set of numbers below `W * 64`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,7 +41,7 @@ impl<const W: usize> Bits<W> {
     }
 
     pub(super) fn is_subset(&self, of: &Self) -> bool {
-        if Mutant::OnlyTheFirstWord.is_active() {
+        if mutant!(OnlyTheFirstWord) {
             return self.0[0] & !of.0[0] == 0;
         }
         self.0.iter().zip(of.0).all(|(word, mask)| word & !mask == 0)

@@ -6,7 +6,7 @@
 use super::bits::Bits;
 use super::states::StateId;
 use crate::intern::mix;
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 
 /// The number of configurations in one state that a dominance test compares. Beyond it only equal ones are recognised,
 /// because a quadratic comparison of thousands would cost more than it saves.
@@ -32,15 +32,15 @@ impl<const W: usize> Config<W> {
     /// A free operation can stand for one that took effect, and for one that must. Interchangeable operations (`inert`,
     /// all without a deadline) are only counted.
     fn dominates(&self, other: &Self, inert: &Bits<W>) -> bool {
-        if !self.todo.is_subset(&other.todo) && !Mutant::DominanceForgetsWhatMust.is_active() {
+        if !self.todo.is_subset(&other.todo) && !mutant!(DominanceForgetsWhatMust) {
             return false;
         }
         let mine = self.todo.or(&self.free);
         let theirs = other.todo.or(&other.free);
         if inert.is_empty() {
-            return theirs.is_subset(&mine) || Mutant::DominanceForgetsWhatMay.is_active();
+            return theirs.is_subset(&mine) || mutant!(DominanceForgetsWhatMay);
         }
-        let [many, few] = if Mutant::FewerInertDominate.is_active() { [&theirs, &mine] } else { [&mine, &theirs] };
+        let [many, few] = if mutant!(FewerInertDominate) { [&theirs, &mine] } else { [&mine, &theirs] };
         theirs.without(inert).is_subset(&mine) && few.and(inert).count() <= many.and(inert).count()
     }
 

@@ -15,7 +15,7 @@ use super::search::Stop;
 use super::states::{Anew, StateId, States};
 use super::steps::Cut;
 use crate::intern::{Index, mix};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 
 /// The progress of an order: the next event that it cannot pass, the state, and the pending operations that took effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,10 +32,10 @@ impl<const W: usize> Branch<W> {
 
     /// Returns the part that is remembered, which is everything.
     fn remembered(mut self) -> Self {
-        if Mutant::MemoryForgetsTheState.is_active() {
+        if mutant!(MemoryForgetsTheState) {
             self.state = 0;
         }
-        if Mutant::MemoryForgetsWhatIsDone.is_active() {
+        if mutant!(MemoryForgetsWhatIsDone) {
             self.done = Bits::EMPTY;
         }
         self
@@ -208,7 +208,7 @@ impl<'p, const W: usize> Depth<'p, W> {
             let returned = |operation: u32| (self.partition.ops[operation as usize].returned, operation);
             let is_ahead = |other: usize| {
                 let other = self.occupants[other];
-                let [first, last] = if Mutant::LastReturnFirst.is_active() { [operation, other] } else { [other, operation] };
+                let [first, last] = if mutant!(LastReturnFirst) { [operation, other] } else { [other, operation] };
                 self.numbers[other as usize] == self.numbers[operation as usize] && returned(first) < returned(last)
             };
             if !(0..self.occupants.len()).filter(pending).any(is_ahead) {
@@ -235,7 +235,7 @@ impl<'p, const W: usize> Depth<'p, W> {
         let left = self.choices.pop().expect("there is a choice to leave");
         let (at, length) = self.choices.last().map_or((self.start, 0), |choice| (choice.place.at, choice.length));
         self.go_back(left.place.at, at);
-        self.order.truncate(if Mutant::DeadEndsStay.is_active() { left.length } else { length });
+        self.order.truncate(if mutant!(DeadEndsStay) { left.length } else { length });
     }
 
     /// Reverses the effect of passing these events.

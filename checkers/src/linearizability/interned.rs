@@ -5,7 +5,7 @@
 use super::states::{Fades, StateId};
 use crate::intern::{Index, hash_of};
 use crate::model::{Call, Model};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use std::hash::Hash;
 
 /// A model, and its knowledge of the rest of the history; `None` for a stream.
@@ -120,7 +120,7 @@ impl<S: Clone + Eq + Hash> Interned<S> {
         let old = std::mem::replace(self, Self::new());
         for id in kept {
             let new = self.number(model, old.states[*id as usize].clone(), (u64::MAX, 0), &mut Fades::new());
-            *id = if Mutant::KeptStatesAreMixedUp.is_active() { 0 } else { new };
+            *id = if mutant!(KeptStatesAreMixedUp) { 0 } else { new };
         }
     }
 }

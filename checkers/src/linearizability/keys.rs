@@ -4,7 +4,7 @@
 
 use super::partition::position;
 use crate::intern::{Index, hash_of};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use crate::sort::Swaps;
 use std::borrow::Cow;
 use std::hash::Hash;
@@ -26,7 +26,7 @@ impl<K: Clone + Eq + Hash> Keys<K> {
     /// Returns the number of a key; the next number if the key is new.
     pub(super) fn number(&mut self, key: Cow<'_, K>) -> usize {
         let Self { keys, index } = self;
-        let is_one = Mutant::KeysAreOne.is_active();
+        let is_one = mutant!(KeysAreOne);
         let hash = if is_one { 0 } else { hash_of(&*key) };
         let number = index.find(hash, |known| is_one || keys[known as usize] == *key).unwrap_or_else(|| {
             let new = position(keys.len());

@@ -10,7 +10,7 @@ use super::states::{Anew, Fades, Machine, Restart, StateId};
 use crate::history::{Operation, Outcome};
 use crate::intern::{Index, hash_of};
 use crate::model::{Access, Call, Membership, Model, Queueing, Use, Value};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use std::rc::Rc;
 
 /// A model's operation.
@@ -157,7 +157,7 @@ impl<'a, M: Model> ObjectOf<'a, M> {
                 Outcome::Fail => continue,
             };
             let read_only = model.is_read_only(Known::<M>::call(&known));
-            if known.is_answered || !(read_only || Mutant::UnknownMeansNever.is_active()) {
+            if known.is_answered || !(read_only || mutant!(UnknownMeansNever)) {
                 spans.add(operation.invoked_at, known.is_answered.then_some(operation.returned_at), read_only);
                 ops[kept] = known;
                 kept += 1;
@@ -170,7 +170,7 @@ impl<'a, M: Model> ObjectOf<'a, M> {
     /// Returns the parts in which equal operations are equal.
     fn compared(&self, operation: u32) -> (&M::Input, Option<&M::Output>) {
         let Call { input, output } = self.call(operation);
-        (input, if Mutant::EqualWhateverTheAnswer.is_active() { None } else { output })
+        (input, if mutant!(EqualWhateverTheAnswer) { None } else { output })
     }
 
     fn call(&self, operation: u32) -> Call<'a, M::Input, M::Output> {
@@ -351,7 +351,7 @@ impl<M: Model> Replayed<M> {
     /// Applies the operation. Returns whether it may come next.
     pub(super) fn takes(&mut self, model: &M, known: &Known<'_, M>) -> bool {
         self.last_invocation = known.operation.invoked_at.max(self.last_invocation);
-        let is_free = !known.is_answered || Mutant::WitnessIgnoresTime.is_active();
+        let is_free = !known.is_answered || mutant!(WitnessIgnoresTime);
         let returns_in_time = is_free || self.last_invocation <= known.operation.returned_at;
         let state = self.state.take().filter(|_| returns_in_time);
         let Call { input, output } = known.call();

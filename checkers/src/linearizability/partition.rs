@@ -3,7 +3,7 @@
 //! Not here: the operations themselves (`object`), the search for an order (`search`, `depth`, `unique`, `decrease`).
 //! Read next: `search`.
 
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use crate::sort;
 
 /// Stands for the return of an operation that never returned.
@@ -95,7 +95,7 @@ impl Spans {
         self.invokes.push((invoked_at, place));
         if let Some(returned_at) = returned_at {
             let soon = invoked_at.max(returned_at.saturating_sub(1));
-            self.returns.push((if Mutant::ReturnsComeFirst.is_active() { soon } else { returned_at }, place));
+            self.returns.push((if mutant!(ReturnsComeFirst) { soon } else { returned_at }, place));
         }
         self.ops.push(Op { invoked: 0, returned: NEVER, read_only });
     }

@@ -15,7 +15,7 @@
 use super::bits::Bits;
 use super::config::Config;
 use super::states::{Machine, StateId, States};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 
 /// An operation that was invoked and has not returned.
 #[derive(Debug, Clone, Copy)]
@@ -109,7 +109,7 @@ impl<const W: usize> Slots<W> {
         let mut candidates = pending.without(&inert);
         for slot in candidates.iter() {
             let ahead = &self.ahead[slot];
-            let is_free = config.free.has(slot) || Mutant::FreeStandsInForMust.is_active();
+            let is_free = config.free.has(slot) || mutant!(FreeStandsInForMust);
             if ahead.meets(&config.todo) || (is_free && ahead.meets(&config.free)) {
                 candidates.clear(slot);
             }
@@ -142,7 +142,7 @@ impl<const W: usize> Slots<W> {
 
     pub(super) fn note_inert(&mut self) {
         for slot in self.unknown.without(&self.inert).iter() {
-            if self.at(slot).inert_from <= self.now + u64::from(Mutant::InertTooEarly.is_active()) {
+            if self.at(slot).inert_from <= self.now + u64::from(mutant!(InertTooEarly)) {
                 self.inert.set(slot);
             }
         }
@@ -155,7 +155,7 @@ impl<const W: usize> Slots<W> {
         self.occupied.clear(slot);
         self.unknown.clear(slot);
         self.inert.clear(slot);
-        for other in self.occupied.iter().filter(|_| !Mutant::VacatedSlotStaysInMasks.is_active()) {
+        for other in self.occupied.iter().filter(|_| !mutant!(VacatedSlotStaysInMasks)) {
             self.hides[other].clear(slot);
             self.ahead[other].clear(slot);
         }
@@ -180,7 +180,7 @@ impl<const W: usize> Slots<W> {
         let (mut hides, mut ahead) = (Bits::EMPTY, Bits::EMPTY);
         for other in self.occupied.iter() {
             let known = self.slots[other].as_ref().expect("only occupied slots are pending");
-            if machine.absorbs(pending.operation, known.operation) || Mutant::HidesWhatItDoesNotAbsorb.is_active() {
+            if machine.absorbs(pending.operation, known.operation) || mutant!(HidesWhatItDoesNotAbsorb) {
                 hides.set(other);
             }
             if machine.absorbs(known.operation, pending.operation) {
@@ -266,7 +266,7 @@ impl<const W: usize> Slots<W> {
             let hides = &self.hides[next];
             let mut shown = hidden.without(hides);
             shown.clear(next);
-            if Mutant::WhatLeadsOnForgetsTheHidden.is_active() {
+            if mutant!(WhatLeadsOnForgetsTheHidden) {
                 shown = Bits::EMPTY;
             }
             !(is_free || hides.has(slot)) || !shown.is_empty() || Some(after) != self.step(states, machine, from.state, next)
@@ -296,11 +296,11 @@ impl<const W: usize> Slots<W> {
         witness: &mut impl Witness,
     ) {
         let after = self.step(states, machine, config.state, slot);
-        if after != Some(config.state) && !(after.is_some() && Mutant::SettlesThoughItChanges.is_active()) {
+        if after != Some(config.state) && !(after.is_some() && mutant!(SettlesThoughItChanges)) {
             return;
         }
         config.todo.clear(slot);
-        if self.at(slot).read_only || Mutant::WritesSettleAsReads.is_active() {
+        if self.at(slot).read_only || mutant!(WritesSettleAsReads) {
             witness.takes_effect(slot);
         } else {
             config.free.set(slot);

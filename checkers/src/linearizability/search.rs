@@ -17,7 +17,7 @@ use super::partition::{Event, NEVER, Partition};
 use super::pending::{Nobody, Pending, Slots};
 use super::states::{Anew, Machine, Restart, States};
 use super::steps::{Cut, START, Steps};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 
 /// The reason why a search ended without an order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -137,7 +137,7 @@ impl<const W: usize> Frontier<W> {
             }
             let [must, may] = [next.todo.has(target), next.free.has(target)];
             // If `target` was free before this step, the same step is possible after its return.
-            let goes_without = may && (from.free.has(target) || Mutant::FreedTargetEnds.is_active());
+            let goes_without = may && (from.free.has(target) || mutant!(FreedTargetEnds));
             if !(must || goes_without) {
                 self.done.push(next);
             }
@@ -217,7 +217,7 @@ impl<'p, const W: usize> Sets<'p, W> {
                 // If this is halted, nothing has changed yet, so it can be repeated.
                 Event::Return(index) => {
                     let passed = self.frontier.give_back(&mut *self.machine, index, meter);
-                    self.at += usize::from(passed.is_err() && Mutant::PauseSkipsAnEvent.is_active());
+                    self.at += usize::from(passed.is_err() && mutant!(PauseSkipsAnEvent));
                     if !passed? {
                         return Err(Stop::Dead(index));
                     }
@@ -234,13 +234,13 @@ impl<'p, const W: usize> Sets<'p, W> {
 
     /// Cuts the history if nothing is pending and only one state is possible.
     fn cut_if_quiet(&mut self) {
-        let forgotten = if Mutant::CutsForgetTheUnknown.is_active() { self.frontier.slots.unknown.count() } else { 0 };
+        let forgotten = if mutant!(CutsForgetTheUnknown) { self.frontier.slots.unknown.count() } else { 0 };
         let is_quiet = self.frontier.slots.len() == forgotten as usize;
-        let is_certain = self.frontier.configs.len() == 1 || Mutant::CutsThoughUncertain.is_active();
+        let is_certain = self.frontier.configs.len() == 1 || mutant!(CutsThoughUncertain);
         if is_quiet && is_certain {
             self.settle();
             let Frontier { states, slots, configs, steps, .. } = &mut self.frontier;
-            let now = slots.now + u64::from(Mutant::CutCountsAReturn.is_active());
+            let now = slots.now + u64::from(mutant!(CutCountsAReturn));
             let mut state = configs[0].state;
             self.cut = Cut { at: self.at, now, machine: self.machine.begin_in(state) };
             *slots = Slots::new(now);

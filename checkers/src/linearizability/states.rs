@@ -6,7 +6,7 @@
 //! Read next: `pending`.
 
 use crate::intern::mix;
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 
 /// The number of a state, in the order in which the states were first reached.
 pub(super) type StateId = u32;
@@ -91,7 +91,7 @@ impl States {
     /// Returns the state that stands for this one if `now` is the next return: the one that it has faded into, if it has.
     pub(super) fn blur(&self, id: StateId, now: u64) -> StateId {
         let (until, into) = self.fades[id as usize];
-        if until < now.saturating_add(u64::from(Mutant::FadesTooEarly.is_active())) { into } else { id }
+        if until < now.saturating_add(u64::from(mutant!(FadesTooEarly))) { into } else { id }
     }
 
     /// Returns the state after an operation, or the state that it has faded into; `None` if the operation is impossible.
@@ -103,7 +103,7 @@ impl States {
         (number, operation): (u32, u32),
         now: u64,
     ) -> Option<StateId> {
-        let known_from = if Mutant::StepsForgetTheirState.is_active() { 0 } else { from };
+        let known_from = if mutant!(StepsForgetTheirState) { 0 } else { from };
         let place = self.place(known_from, number);
         let known = self.steps[place];
         let to = if known.from == known_from && known.call == number {

@@ -8,7 +8,7 @@ use super::config::Config;
 use super::partition::{Event, NEVER, Partition, position};
 use super::pending::{Pending, Slots, Witness};
 use super::states::{Anew, States};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 
 /// An operation that took effect, linked to the one before it.
 #[derive(Debug, Clone, Copy)]
@@ -63,7 +63,7 @@ impl Steps {
             if places[place] != NEVER {
                 places[place] = position(kept);
                 let step = self.steps[place];
-                let before = if Mutant::PrunedStepsForgetTheirWay.is_active() { START } else { places[step.before as usize] };
+                let before = if mutant!(PrunedStepsForgetTheirWay) { START } else { places[step.before as usize] };
                 self.steps[kept] = Step { before, ..step };
                 kept += 1;
             }
@@ -163,7 +163,7 @@ impl Order {
         for (operation, _) in self.sightings.iter().filter(|(_, takes_effect)| *takes_effect) {
             takes_effect[*operation as usize] = true;
         }
-        let is_left = |operation: u32| !takes_effect[operation as usize] && !Mutant::FreedHasNoPlace.is_active();
+        let is_left = |operation: u32| !takes_effect[operation as usize] && !mutant!(FreedHasNoPlace);
         let has_place = |&&(operation, is_final): &&(u32, bool)| is_final || is_left(operation);
         self.sightings.iter().filter(has_place).map(|(operation, _)| *operation).collect()
     }

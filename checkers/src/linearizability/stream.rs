@@ -16,7 +16,7 @@ use super::search::Frontier;
 use super::states::{Fades, Machine, StateId};
 use crate::history::Outcome;
 use crate::model::{Call, Model};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use std::collections::{BTreeMap, VecDeque};
 
 /// The words of a set. They limit the number of pending operations on one key, in units of 64.
@@ -356,7 +356,7 @@ impl<M: Model> KeyStream<M> {
     fn end(&mut self, id: u64, outcome: Outcome<M::Output>) {
         let is_answered = matches!(outcome, Outcome::Ok(_));
         self.ended = self.ended.saturating_add(1).min(NEVER - 1);
-        let order = if Mutant::ReturnsInReverse.is_active() { NEVER - self.ended } else { self.ended };
+        let order = if mutant!(ReturnsInReverse) { NEVER - self.ended } else { self.ended };
         let returns = if is_answered { order } else { NEVER };
         for waiting in &mut self.waiting {
             if let Waiting::Invoke { id: other, end: end @ None, .. } = waiting
@@ -439,7 +439,7 @@ impl<M: Model> KeyStream<M> {
         let mut supposed = self.clone();
         for waiting in &mut supposed.waiting {
             if let Waiting::Invoke { end: end @ None, .. } = waiting {
-                let outcome = if Mutant::InFlightHasFailed.is_active() { Outcome::Fail } else { Outcome::Unknown };
+                let outcome = if mutant!(InFlightHasFailed) { Outcome::Fail } else { Outcome::Unknown };
                 *end = Some((outcome, NEVER));
             }
         }

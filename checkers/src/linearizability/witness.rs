@@ -6,7 +6,7 @@ use super::keys::Keys;
 use super::object::{Known, OperationOf, Replayed};
 use crate::history::{History, Outcome};
 use crate::model::Model;
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use crate::sort;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -67,9 +67,8 @@ pub fn verify_witness<M: Model>(
             continue;
         }
         ties.extend(at_once.iter().map(|(_, place)| &operations[*place as usize]));
-        let is_last = |operation: &OperationOf<M>| {
-            model.is_read_only(Known::<M>::new(operation).call()) != Mutant::WitnessReadsFirst.is_active()
-        };
+        let is_last =
+            |operation: &OperationOf<M>| model.is_read_only(Known::<M>::new(operation).call()) != mutant!(WitnessReadsFirst);
         ties.sort_by_key(|operation| (is_last(operation), operation.invoked_at));
         ties.drain(..).try_for_each(|operation| replay.take(operation))?;
     }
@@ -102,7 +101,7 @@ impl<M: Model> Replay<'_, M> {
     fn leave_out(&mut self, operation: &OperationOf<M>) -> Option<()> {
         match operation.outcome {
             Outcome::Fail => {}
-            Outcome::Ok(_) if !Mutant::WitnessLeavesOutAnswered.is_active() => return None,
+            Outcome::Ok(_) if !mutant!(WitnessLeavesOutAnswered) => return None,
             // An object on which no operation had an effect has an order, too.
             Outcome::Ok(_) | Outcome::Unknown => {
                 self.object(operation);

@@ -1,17 +1,26 @@
-//! The switch for planted bugs, which the storm must find. Without the feature `mutants`, no bug is compiled in.
+//! The switch for mutants: deliberate bugs that the storm must find. Without the feature `mutants`, none can be active.
 //!
-//! The variable `SQUALL_MUTANT` names the one bug that is active. `ci/service-mutants` finds the names in the calls of [`is_on`],
-//! and runs the storm of each bug's service.
+//! The variable `SQUALL_MUTANT` has the id of the active one: `objects/timer-ignores-drift` for `mutant!(TimerIgnoresDrift)`.
+//! `ci/service-mutants` finds the uses of the macro, and runs the storm of each mutant's service.
 
-/// Returns whether the bug of this name is active.
+/// Returns whether the mutant of this name is active.
+macro_rules! mutant {
+    ($name:ident) => {
+        $crate::mutants::is_active(stringify!($name))
+    };
+}
+pub(crate) use mutant;
+
 #[cfg(feature = "mutants")]
-pub(crate) fn is_on(name: &str) -> bool {
-    static ACTIVE: std::sync::LazyLock<Option<String>> = std::sync::LazyLock::new(|| std::env::var("SQUALL_MUTANT").ok());
-    ACTIVE.as_deref() == Some(name)
+pub(crate) fn is_active(name: &str) -> bool {
+    static ACTIVE: std::sync::LazyLock<Option<String>> = std::sync::LazyLock::new(|| {
+        let id = std::env::var("SQUALL_MUTANT").ok()?;
+        Some(id.rsplit('/').next()?.replace('-', ""))
+    });
+    ACTIVE.as_ref().is_some_and(|active| active.eq_ignore_ascii_case(name))
 }
 
-/// No bug is active.
 #[cfg(not(feature = "mutants"))]
-pub(crate) const fn is_on(_name: &str) -> bool {
+pub(crate) const fn is_active(_name: &str) -> bool {
     false
 }

@@ -411,12 +411,11 @@ impl<S: StateMachine> Applier<S> {
                 }
             }
             Some(Command::Time { passed_ns, expiry_ns }) => {
-                #[cfg(feature = "mutants")]
-                let passed_ns = self.planted.passes(passed_ns);
-                #[cfg(feature = "mutants")]
-                if self.planted.forgets(index, passed_ns, expiry_ns, &mut self.sessions) {
+                mutant!(self.planted, ExpiryByLocalClock, passed_ns = self.planted.own_passed_ns());
+                mutant!(self.planted, ExpiryKeepsSession, {
+                    self.sessions.forget(index, passed_ns, expiry_ns);
                     return Outcome::Internal;
-                }
+                });
                 self.sessions.pass(index, passed_ns, expiry_ns);
                 Outcome::Internal
             }

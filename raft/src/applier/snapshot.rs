@@ -142,7 +142,7 @@ impl<S: StateMachine> Saving<S> {
         self.applier.applied
     }
 
-    /// S10: names the next entry, although the state does not cover it.
+    /// `SnapshotIndexTooHigh`: names the next entry, although the state does not cover it.
     #[cfg(feature = "mutants")]
     pub(crate) const fn name_next(&mut self) {
         self.applier.applied = self.applier.applied.next();

@@ -24,10 +24,11 @@ impl Core {
     /// The last index that is durable on a quorum, or the commit index if there is no later one.
     fn replicated(&self, leader: &Leader) -> LogIndex {
         let me = self.config.me.node;
-        #[cfg(feature = "mutants")]
-        if let Some(replicated) = self.wrongly_replicated(leader).or_else(|| self.replicated_with_strangers(leader)) {
-            return replicated;
-        }
+        mutant!(self.config, HalfCommits | LeaderCountsUnsynced | LearnersCommit | RemovedLeaderCounts, {
+            if let Some(replicated) = self.wrongly_replicated(leader).or_else(|| self.replicated_with_strangers(leader)) {
+                return replicated;
+            }
+        });
         // Only one acknowledgement of an entry completes the quorum. This cheap count rules out the others.
         let is_beyond = |index: LogIndex| usize::from(index > self.commit);
         let beyond: usize = leader.followers.iter().map(|(_, progress)| is_beyond(progress.matched)).sum();
@@ -44,10 +45,7 @@ impl Core {
     /// leader may still overwrite them (figure 8). They are committed indirectly, together
     /// with the first entry of the present term.
     fn may_commit(&self, replicated: LogIndex) -> bool {
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::L01) {
-            return true;
-        }
+        mutant!(self.config, CommitOldTerm, return true);
         self.log.term_at(replicated) == Some(self.hard.term)
     }
 
@@ -64,11 +62,12 @@ impl Core {
     /// Raises the commit index; never lowers it, and never past the log's end.
     pub(super) fn commit_to(&mut self, index: LogIndex, out: &mut impl Output) {
         assert!(index <= self.log.last().index, "commit {index} is in the log, which ends at {}", self.log.last());
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::L08) && index < self.commit {
-            self.commit = index;
-            out.push(Effect::Observe(Observation::Committed { term: self.hard.term, index }));
-        }
+        mutant!(self.config, CommitGoesBack, {
+            if index < self.commit {
+                self.commit = index;
+                out.push(Effect::Observe(Observation::Committed { term: self.hard.term, index }));
+            }
+        });
         if index <= self.commit {
             return;
         }

@@ -27,8 +27,7 @@ impl Core {
         self.role = Role::Candidate(Candidate { granted: Vec::new(), own_vote, lacking: Default::default(), election_at });
         self.observe_role(RoleKind::Candidate, out);
         out.push(Effect::Observe(Observation::Voted { term, candidate: me }));
-        #[cfg(feature = "mutants")]
-        let own_vote = if self.config.bug == Some(crate::mutants::Mutant::E06) { IoId::NOTHING } else { own_vote };
+        mutant!(self.config, VoteBeforeFsync, own_vote = IoId::NOTHING);
         let last = self.log.last();
         let request = if is_handed { Body::RequestHandedVote { last } } else { Body::RequestVote { last } };
         self.ask_voters(&request, own_vote, out);
@@ -50,8 +49,7 @@ impl Core {
         let free = self.hard.vote.is_none_or(|vote| vote == candidate);
         let seeks_votes_itself = matches!(self.role, Role::Candidate(_) | Role::Leader(_));
         let granted = free && !seeks_votes_itself && self.is_up_to_date(last) && self.may_vote_as(asked.to.incarnation);
-        #[cfg(feature = "mutants")]
-        let granted = granted && self.knows_voters(candidate);
+        mutant!(self.config, OnlyKnownVotersVote, granted = granted && self.knows_voters(candidate));
         if !granted {
             self.answer(asked, Body::Vote { granted }, IoId::NOTHING, out);
             return;
@@ -69,17 +67,13 @@ impl Core {
         let election_at = self.draw_election_deadline(now);
         self.postpone_election(election_at);
         let after = self.everything_so_far();
-        #[cfg(feature = "mutants")]
-        let after = if self.config.bug == Some(crate::mutants::Mutant::E06) { IoId::NOTHING } else { after };
+        mutant!(self.config, VoteBeforeFsync, after = IoId::NOTHING);
         self.answer(asked, Body::Vote { granted }, after, out);
     }
 
     /// True if a log that ends in `last` contains all entries that could be committed (§5.4.1).
     pub(super) fn is_up_to_date(&self, last: LogId) -> bool {
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::E09) {
-            return last.index >= self.log.last().index;
-        }
+        mutant!(self.config, UpToDateIgnoresTerm, return last.index >= self.log.last().index);
         last >= self.log.last() && self.is_fit_to_lead(last)
     }
 
@@ -114,8 +108,7 @@ impl Core {
             return; // Late: the election is over.
         };
         let counted = candidate.granted.contains(&from);
-        #[cfg(feature = "mutants")]
-        let counted = counted && self.config.bug != Some(crate::mutants::Mutant::E05);
+        mutant!(self.config, DuplicateVoteCounts, counted = false);
         if !counted {
             candidate.granted.push(from);
         }

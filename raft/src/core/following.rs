@@ -71,8 +71,7 @@ impl Core {
         }
         self.follow_commit(commit, end, out);
         let after = self.everything_so_far();
-        #[cfg(feature = "mutants")]
-        let after = if self.config.bug == Some(crate::mutants::Mutant::D01) && after == before { IoId::NOTHING } else { after };
+        mutant!(self.config, DuplicateAckBeforeFsync, after = if after == before { IoId::NOTHING } else { after });
         self.answer(asked, Body::Appended { matched: self.vouched(end) }, after, out);
     }
 
@@ -98,16 +97,15 @@ impl Core {
     /// Adds new entries and replaces conflicting ones. Entries that are already there stay, because a late and shorter
     /// append must not erase the entries after it.
     fn take_entries(&mut self, entries: Entries, out: &mut impl Output) {
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::L04)
-            && let Some(first) = entries.first()
-        {
-            if first.id.index <= self.log.last().index {
-                self.truncate(first.id.index.prev(), out);
+        mutant!(self.config, TruncateWithoutConflict, {
+            if let Some(first) = entries.first() {
+                if first.id.index <= self.log.last().index {
+                    self.truncate(first.id.index.prev(), out);
+                }
+                self.append_entries(entries, out);
+                return;
             }
-            self.append_entries(entries, out);
-            return;
-        }
+        });
         let known = entries.iter().take_while(|entry| self.log.holds(entry.id)).count();
         let Some(first) = entries.get(known) else {
             return;
@@ -126,8 +124,7 @@ impl Core {
     pub(super) fn truncate(&mut self, last: LogIndex, out: &mut impl Output) {
         let (from, was_damaged) = (self.log.last().index, self.log.is_damaged());
         self.members.truncate(last);
-        #[cfg(feature = "mutants")]
-        self.remember_behind(last);
+        mutant!(self.config, StalePayloads, self.remember_behind(last));
         self.log.truncate(last);
         // Pending writes may have covered entries that are now removed. They prove only that the rest of the log is durable.
         let end = self.log.last();
@@ -151,8 +148,7 @@ impl Core {
     /// Commits the entries that the leader has committed, up to the end of this append. Entries after its end may be
     /// another leader's.
     fn follow_commit(&mut self, commit: LogIndex, covered: LogIndex, out: &mut impl Output) {
-        #[cfg(feature = "mutants")]
-        let covered = if self.config.bug == Some(crate::mutants::Mutant::L02) { self.log.last().index } else { covered };
+        mutant!(self.config, CommitUnmatchedTail, covered = self.log.last().index);
         self.commit_to(commit.min(covered), out);
     }
 
@@ -187,8 +183,7 @@ impl Core {
         let Some(tail) = self.take_heartbeat(now, &asked, commit, out) else { return };
         // A node that forgot this term would follow an older leader, which could replace entries that are durable now.
         let term_is_durable = self.term_is_durable();
-        #[cfg(feature = "mutants")]
-        let term_is_durable = term_is_durable || self.config.bug == Some(crate::mutants::Mutant::L22);
+        mutant!(self.config, AckBeforeTermFsync, term_is_durable = true);
         let matched = if term_is_durable { self.vouched(tail.min(self.io.log.index)) } else { LogIndex(0) };
         self.answer(asked, Body::HeartbeatAck { tail, matched }, IoId::NOTHING, out);
         self.repeat_question(now, asked.from.node, out);

@@ -151,10 +151,11 @@ impl Core {
 
     #[cold]
     fn hand_over(&mut self, now: LocalTime, mut handover: Handover, out: &mut impl Output) -> Result<(), HandoverError> {
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::H01) && now < handover.until {
-            self.attempt.paused_at = Some(now);
-        }
+        mutant!(self.config, TransferBlocksCommands, {
+            if now < handover.until {
+                self.attempt.paused_at = Some(now);
+            }
+        });
         let span_ns = self.config.timing.election_timeout_max_ns;
         if now >= handover.until || self.attempt.paused_at.is_some_and(|at| !at.is_within_ns(span_ns, now)) {
             return Err(HandoverError::TooLate(handover.to));

@@ -71,10 +71,11 @@ impl Core {
 
     fn has_lease(&self, now: LocalTime, leader: &Leader) -> bool {
         let Lease { from, is_given_up, .. } = &leader.lease;
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::R07) {
-            return self.commit >= leader.term_start && from.is_some_and(|from| from.is_within_ns(self.lease_ns(), now));
-        }
+        mutant!(
+            self.config,
+            LeaseDuringTransfer,
+            return self.commit >= leader.term_start && from.is_some_and(|from| from.is_within_ns(self.lease_ns(), now))
+        );
         self.commit >= leader.term_start
             && leader.handover.is_none()
             && !is_given_up
@@ -85,8 +86,7 @@ impl Core {
     /// The length of a lease on this clock.
     fn lease_ns(&self) -> u64 {
         let drift = u64::from(self.config.clock_drift_ppm.min(1_000_000));
-        #[cfg(feature = "mutants")]
-        let drift = if self.config.bug == Some(crate::mutants::Mutant::R06) { 0 } else { drift };
+        mutant!(self.config, LeaseIgnoresDrift, drift = 0);
         let scaled = u128::from(self.config.timing.election_timeout_min_ns) * u128::from(1_000_000 - drift);
         u64::try_from(scaled / u128::from(1_000_000 + drift)).unwrap_or_default()
     }

@@ -210,10 +210,7 @@ impl Core {
 
     /// Takes the members at the last entry of a snapshot, which covers the entries that named them.
     pub fn know_members(&mut self, last: LogIndex, members: &Configuration) {
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::S05) {
-            return;
-        }
+        mutant!(self.config, SnapshotMembersIgnored, return);
         if self.members.since <= last {
             (self.members.current, self.members.since) = (members.clone(), last);
             self.members.before.clear();
@@ -263,10 +260,7 @@ impl Core {
         if change.renewed.contains(&self.config.me.node) {
             return Err(ChangeError::Leads(self.config.me.node));
         }
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::M02) {
-            return Ok(to);
-        }
+        mutant!(self.config, OverlappingChanges, return Ok(to));
         let is_busy = self.membership().is_joint() || leader.handover.is_some() || self.is_witness() || self.is_probing(now);
         if self.members.since > self.commit || is_busy || !self.has_committed(leader) {
             return Err(ChangeError::UnderWay);
@@ -278,8 +272,7 @@ impl Core {
         }
         // A new leader counts everybody as heard, though its predecessor may be dead.
         let is_unheard = |node: &&NodeId| leader.progress(**node).is_some_and(|progress| progress.matched == LogIndex(0));
-        #[cfg(feature = "mutants")]
-        let is_unheard = |node: &&NodeId| is_unheard(node) && self.config.bug != Some(crate::mutants::Mutant::M01);
+        let is_unheard = |node: &&NodeId| is_unheard(node) && !mutant!(self.config, ChangeBeforeFirstCommit);
         for step in self.steps_to(&to) {
             if let Some(silent) = self.blocked_by(&step, is_silent) {
                 return Err(ChangeError::Silent(silent));
@@ -311,10 +304,7 @@ impl Core {
 
     /// True if the leader has committed an entry of its own term. Only then it knows of all changes that may be committed.
     fn has_committed(&self, leader: &Leader) -> bool {
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::M01) {
-            return true;
-        }
+        mutant!(self.config, ChangeBeforeFirstCommit, return true);
         self.commit >= leader.term_start
     }
 
@@ -322,8 +312,7 @@ impl Core {
     #[inline]
     pub(super) fn go_on_with_change(&mut self, now: LocalTime, out: &mut impl Output) {
         let may_go_on = self.members.since <= self.commit;
-        #[cfg(feature = "mutants")]
-        let may_go_on = may_go_on || self.config.bug == Some(crate::mutants::Mutant::M02);
+        mutant!(self.config, OverlappingChanges, may_go_on = true);
         if !self.members.is_settled && matches!(self.role, Role::Leader(_)) && may_go_on {
             self.change_on(now, out);
         }
@@ -362,16 +351,10 @@ impl Core {
                 if self.needs_probe(now, &next) {
                     return self.begin_probe(now, out);
                 }
-                #[cfg(feature = "mutants")]
-                let next = if self.config.bug == Some(crate::mutants::Mutant::M03) && next == members.towards(to) {
-                    to.clone()
-                } else {
-                    next
-                };
+                mutant!(self.config, NoJointConsensus, next = if next == members.towards(to) { to.clone() } else { next });
                 Some(next)
             }
-            #[cfg(feature = "mutants")]
-            None if self.config.bug == Some(crate::mutants::Mutant::M10) => None,
+            None if mutant!(self.config, RemovedLeaderStays) => None,
             None if !members.is_voter(self.config.me.node) => return self.leave(now, out),
             None => None,
         };
@@ -431,8 +414,7 @@ impl Core {
         let Role::Leader(leader) = &mut self.role else { return };
         // The progress of a member's earlier incarnation counts for nothing.
         let goes_on = |node: NodeId| before.incarnation(node) == self.members.current.incarnation(node);
-        #[cfg(feature = "mutants")]
-        let goes_on = |node: NodeId| self.config.bug == Some(crate::mutants::Mutant::M13) || goes_on(node);
+        let goes_on = |node: NodeId| mutant!(self.config, RenewalKeepsProgress) || goes_on(node);
         leader.followers.retain(|(node, _)| !self.members.current.contains(*node) || goes_on(*node));
         for node in self.members.current.members() {
             let at = leader.followers.partition_point(|(known, _)| *known < node);

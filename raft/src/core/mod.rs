@@ -129,10 +129,8 @@ impl Core {
         let election_at = draw_deadline(&mut random, boot.now, &config);
         let grants_from = stickiness::grants_from(boot, config.timing.election_timeout_min_ns);
         let members = Members::of(&restored.log, &config.membership);
-        #[cfg(feature = "mutants")]
-        let grants_from = if config.bug == Some(crate::mutants::Mutant::R08) { boot.now } else { grants_from };
-        #[cfg(feature = "mutants")]
-        let members = members.or_oldest(config.bug);
+        mutant!(config, RestartForgetsLease, grants_from = boot.now);
+        mutant!(config, StartWithOldestMembers, members = members.oldest());
         Self {
             boot: boot.number,
             signature: boot.number,
@@ -175,8 +173,7 @@ impl Core {
             Input::Timer => self.on_timer(now, out),
             Input::Message { from, message } => self.on_message(now, from, message, out),
             Input::Propose(mut proposals) => {
-                #[cfg(feature = "mutants")]
-                self.starve(now);
+                mutant!(self.config, RequestsDelayElection, self.starve(now));
                 self.on_propose(proposals.as_mut_slice(), out);
             }
             Input::Read { ticket } => self.on_read(now, ticket, out),
@@ -311,10 +308,11 @@ impl Core {
             }
             return;
         }
-        #[cfg(feature = "mutants")]
-        if self.mishears(now, &envelope, &body, out) {
-            return;
-        }
+        mutant!(self.config, OldVotesCount | HeartbeatAckTermIgnored | PurgedAppendTruncates | PreVoteIgnoresTerms, {
+            if self.mishears(now, &envelope, &body, out) {
+                return;
+            }
+        });
         if envelope.term > self.hard.term {
             if matches!(body, Body::RequestHandedVote { .. }) {
                 self.note_successor(from, out);
@@ -369,9 +367,7 @@ impl Core {
         }
         // A sender that names a later incarnation than the folder's knows that this node was removed since, and came back with it.
         let me = self.config.me;
-        #[cfg(feature = "mutants")]
-        let me =
-            if self.config.bug == Some(crate::mutants::Mutant::M12) { Peer { node: me.node, ..Peer::default() } } else { me };
+        mutant!(self.config, IncarnationIgnored, me = Peer { node: me.node, ..Peer::default() });
         if envelope.to.node != me.node || envelope.to.incarnation < me.incarnation {
             return Some(Refusal::WrongReceiver);
         }
@@ -379,8 +375,7 @@ impl Core {
         // know its own yet, if it was removed and came back. So only answers need the right one: they vouch for a disk.
         let vouches = || matches!(body.claim(envelope), Claim::Sent(_) | Claim::AskedForVote { .. });
         let is_former = envelope.from.incarnation < self.members.incarnation(from) && vouches();
-        #[cfg(feature = "mutants")]
-        let is_former = is_former && self.config.bug != Some(crate::mutants::Mutant::M12);
+        mutant!(self.config, IncarnationIgnored, is_former = false);
         if envelope.from.node != from || from == me.node || is_former {
             return Some(Refusal::UnknownSender);
         }
@@ -445,11 +440,10 @@ impl Core {
         self.refuse_reads(out);
         self.leave_change(out);
         self.leave_to_successor();
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::E01) {
+        mutant!(self.config, FollowerForgetsVote, {
             self.hard_changed = true;
             self.hard.vote = None;
-        }
+        });
         let election_at = self.draw_election_deadline(now);
         self.role = Role::Follower(Follower::new(leader, now, election_at));
         self.observe_role(RoleKind::Follower, out);
@@ -489,11 +483,10 @@ impl Core {
 /// The time to campaign if no leader is heard from now on. Each timeout is drawn anew from the random stream of this
 /// boot, so that timers that once expired together do not do so again.
 fn draw_deadline(random: &mut Random, now: LocalTime, config: &Config) -> LocalTime {
-    #[cfg(feature = "mutants")]
-    if config.bug == Some(crate::mutants::Mutant::V10) {
+    mutant!(config, TimeoutsNotRandom, {
         let tick_ns = config.timing.election_timeout_min_ns;
         return LocalTime((now.0 / tick_ns + 2).saturating_mul(tick_ns));
-    }
+    });
     let (min_ns, max_ns) = (config.timing.election_timeout_min_ns, config.timing.election_timeout_max_ns);
     random.deadline(now, min_ns.saturating_add(stretch_ns(config)), max_ns.saturating_add(stretch_ns(config)))
 }

@@ -14,11 +14,9 @@ use crate::mutants::Mutant;
 use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 
 impl Members {
-    /// M14: the first members that the log names.
-    pub(super) fn or_oldest(mut self, bug: Option<Mutant>) -> Self {
-        if bug == Some(Mutant::M14)
-            && let Some((first, _)) = self.before.get(1)
-        {
+    /// `StartWithOldestMembers`: the first members that the log names.
+    pub(super) fn oldest(mut self) -> Self {
+        if let Some((first, _)) = self.before.get(1) {
             self.truncate(*first);
         }
         self
@@ -26,36 +24,43 @@ impl Members {
 }
 
 impl Core {
+    pub(crate) const fn config(&self) -> &crate::Config {
+        &self.config
+    }
+
     /// Returns whether this mutant is active.
     pub fn has_bug(&self, bug: Mutant) -> bool {
         self.config.bug == Some(bug)
     }
 
-    /// M07: votes only as a voter, and for voters, by its own log.
+    /// `OnlyKnownVotersVote`: votes only as a voter, and for voters, by its own log.
     pub(super) fn knows_voters(&self, candidate: NodeId) -> bool {
         let votes = |node| self.membership().is_voter(node);
-        self.config.bug != Some(Mutant::M07) || votes(self.config.me.node) && votes(candidate)
+        votes(self.config.me.node) && votes(candidate)
     }
 
     /// Lets the active mutant handle a message. True if it did, and the regular code must not.
     pub(super) fn mishears(&mut self, now: LocalTime, envelope: &Envelope, body: &Body, out: &mut impl Output) -> bool {
         match (self.config.bug, body) {
-            (Some(Mutant::E03), Body::Vote { granted }) if envelope.term < self.hard.term => {
+            (Some(Mutant::OldVotesCount), Body::Vote { granted }) if envelope.term < self.hard.term => {
                 self.on_vote(now, envelope.from.node, *granted, out);
                 true
             }
-            (Some(Mutant::E11), Body::HeartbeatAck { .. }) => envelope.term > self.hard.term,
-            (Some(Mutant::L06), Body::Append { prev, .. }) if prev.index < self.log.head().index => {
+            (Some(Mutant::HeartbeatAckTermIgnored), Body::HeartbeatAck { .. }) => envelope.term > self.hard.term,
+            (Some(Mutant::PurgedAppendTruncates), Body::Append { prev, .. }) if prev.index < self.log.head().index => {
                 self.truncate(self.log.head().index, out);
                 false
             }
-            (Some(Mutant::V02), Body::RequestPreVote { .. } | Body::PreVote { .. }) => envelope.term != self.hard.term,
+            (Some(Mutant::PreVoteIgnoresTerms), Body::RequestPreVote { .. } | Body::PreVote { .. }) => {
+                envelope.term != self.hard.term
+            }
             _ => false,
         }
     }
 
-    /// L12: fills a batch that was cut short with later entries that still fit.
-    pub(super) fn with_smaller(&self, entries: &Entries) -> Entries {
+    /// `AppendSkipsEntry`: fills a batch that was cut short with later entries that still fit.
+    pub(super) fn with_smaller(&self, batch: View<Entries>) -> View<Entries> {
+        let View::Ready(entries) = batch else { return batch };
         let limits = self.config.limits;
         let mut bytes: u64 = entries.iter().map(|entry| entry.payload.len_bytes()).sum();
         let mut run = entries.to_vec();
@@ -68,22 +73,20 @@ impl Core {
                 run.push(Entry { id: LogId { term, index }, payload: payload.clone() });
             }
         }
-        run.into()
+        View::Ready(run.into())
     }
 
-    /// L21: remembers the payloads that are about to be truncated.
+    /// `StalePayloads`: remembers the payloads that are about to be truncated.
     pub(super) fn remember_behind(&mut self, last: LogIndex) {
-        if self.config.bug == Some(Mutant::L21) {
-            let removed = (last.0 + 1..=self.log.last().index.0).map(LogIndex);
-            let payloads = removed.filter_map(|index| match self.log.payload(index) {
-                View::Ready(payload) => Some((index, payload.clone())),
-                _ => None,
-            });
-            self.remembered.extend(payloads);
-        }
+        let removed = (last.0 + 1..=self.log.last().index.0).map(LogIndex);
+        let payloads = removed.filter_map(|index| match self.log.payload(index) {
+            View::Ready(payload) => Some((index, payload.clone())),
+            _ => None,
+        });
+        self.remembered.extend(payloads);
     }
 
-    /// L21: entries with the payloads that stood in their places before.
+    /// `StalePayloads`: entries with the payloads that stood in their places before.
     pub(super) fn as_remembered(&mut self, entries: &Entries) -> Entries {
         if self.remembered.is_empty() {
             return Entries::clone(entries);
@@ -92,27 +95,27 @@ impl Core {
         entries.iter().map(|entry| Entry { id: entry.id, payload: payload(entry) }).collect()
     }
 
-    /// L10 and L16: the index that the mutant takes for replicated.
+    /// `HalfCommits` and `LeaderCountsUnsynced`: the index that the mutant takes for replicated.
     pub(super) fn wrongly_replicated(&self, leader: &Leader) -> Option<LogIndex> {
         let me = self.config.me.node;
-        let own = if self.config.bug == Some(Mutant::L16) { self.log.last().index } else { self.io.log.index };
+        let own = if self.config.bug == Some(Mutant::LeaderCountsUnsynced) { self.log.last().index } else { self.io.log.index };
         let reached =
             |node: &_| if *node == me { own } else { leader.progress(*node).map_or(LogIndex(0), |progress| progress.matched) };
         let mut sorted: Vec<LogIndex> = self.membership().voters().iter().map(reached).collect();
         sorted.sort_unstable();
         match self.config.bug {
-            Some(Mutant::L10) => sorted.get(sorted.len() / 2).copied(),
-            Some(Mutant::L16) => sorted.get((sorted.len() - 1) / 2).copied(),
+            Some(Mutant::HalfCommits) => sorted.get(sorted.len() / 2).copied(),
+            Some(Mutant::LeaderCountsUnsynced) => sorted.get((sorted.len() - 1) / 2).copied(),
             _ => None,
         }
     }
 
-    /// M06 and L17: the index that is replicated if members without a vote count as well.
+    /// `LearnersCommit` and `RemovedLeaderCounts`: the index that is replicated if members without a vote count as well.
     pub(super) fn replicated_with_strangers(&self, leader: &Leader) -> Option<LogIndex> {
         let (me, members) = (self.config.me.node, self.membership());
         let strangers = match self.config.bug {
-            Some(Mutant::M06) => members.learners(),
-            Some(Mutant::L17) if !members.is_voter(me) => &[me],
+            Some(Mutant::LearnersCommit) => members.learners(),
+            Some(Mutant::RemovedLeaderCounts) if !members.is_voter(me) => &[me],
             _ => return None,
         };
         let reached = |node: &_| {
@@ -127,17 +130,15 @@ impl Core {
         replicated.min()
     }
 
-    /// S07: the members at an index, if the last change of them is as good as none.
+    /// `SnapshotHasOldMembers`: the members at an index, if the last change of them is as good as none.
     pub(crate) fn members_before_last_change(&self, index: LogIndex) -> &Configuration {
         let since = self.members.since;
         self.members_at(if since <= index { LogIndex(since.0.saturating_sub(1)) } else { index })
     }
 
-    /// V07: a client's request postpones the next election.
+    /// `RequestsDelayElection`: a client's request postpones the next election.
     pub(super) fn starve(&mut self, now: LocalTime) {
-        if self.config.bug == Some(Mutant::V07) {
-            let election_at = self.draw_election_deadline(now);
-            self.postpone_election(election_at);
-        }
+        let election_at = self.draw_election_deadline(now);
+        self.postpone_election(election_at);
     }
 }

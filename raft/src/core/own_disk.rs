@@ -34,8 +34,7 @@ impl Core {
     /// Ends the leadership of a node whose disk is stalled. True if it did.
     pub(super) fn gives_way(&mut self, now: LocalTime, out: &mut impl Output) -> bool {
         let stalled = matches!(self.role, Role::Leader(_)) && self.disk_is_stalled(now);
-        #[cfg(feature = "mutants")]
-        let stalled = stalled && self.config.bug != Some(crate::mutants::Mutant::V08);
+        mutant!(self.config, StalledDiskIgnored, stalled = false);
         if stalled {
             out.push(Effect::Observe(Observation::LeaderDiskStalled { term: self.hard.term }));
             self.become_follower(now, None, out);
@@ -63,10 +62,7 @@ impl Core {
 
     /// True if the node must not campaign because of its disk.
     pub(super) fn disk_forbids_campaign(&self, now: LocalTime) -> bool {
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::V08) {
-            return false;
-        }
+        mutant!(self.config, StalledDiskIgnored, return false);
         self.disk_is_stalled(now)
     }
 }

@@ -76,11 +76,11 @@ impl Core {
     }
 
     pub(super) fn may_campaign(&self, now: LocalTime) -> bool {
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::Z01) && matches!(self.role, Role::Follower(_)) && self.hard.term.0 > 0
-        {
-            return false;
-        }
+        mutant!(self.config, OnlyFirstElection, {
+            if matches!(self.role, Role::Follower(_)) && self.hard.term.0 > 0 {
+                return false;
+            }
+        });
         let Peer { node, incarnation } = self.config.me;
         // The members that the cluster began with do not mean a node that has lost its disk since.
         incarnation <= self.members.incarnation(node)
@@ -107,11 +107,10 @@ impl Core {
     }
 
     fn start_pre_vote(&mut self, now: LocalTime, out: &mut impl Output) {
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::E02) {
+        mutant!(self.config, PreVoteClearsVote, {
             self.hard_changed = true;
             self.hard.vote = None;
-        }
+        });
         let me = self.config.me.node;
         let election_at = self.draw_election_deadline(now);
         self.role = Role::PreCandidate(PreCandidate { granted: vec![me], election_at });
@@ -132,8 +131,7 @@ impl Core {
         out: &mut impl Output,
     ) {
         let granted = proposed > self.hard.term && self.is_up_to_date(last) && self.may_vote_as(asked.to.incarnation);
-        #[cfg(feature = "mutants")]
-        let granted = granted && self.knows_voters(asked.from.node);
+        mutant!(self.config, OnlyKnownVotersVote, granted = granted && self.knows_voters(asked.from.node));
         self.answer(asked, Body::PreVote { proposed, granted }, IoId::NOTHING, out);
         if granted {
             self.give_way(now, asked.from.node, last, out);

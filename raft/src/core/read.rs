@@ -18,8 +18,7 @@ use crate::types::{IoId, LocalTime, NodeId};
 impl Core {
     pub(super) fn on_read(&mut self, now: LocalTime, ticket: RequestId, out: &mut impl Output) {
         let (hint, is_witness) = (self.leader(), self.is_witness());
-        #[cfg(feature = "mutants")]
-        self.starve(now);
+        mutant!(self.config, RequestsDelayElection, self.starve(now));
         let Role::Leader(leader) = &mut self.role else {
             out.push(Effect::Refused { ticket, why: RequestError::NotLeader { leader: hint } });
             return;
@@ -31,18 +30,17 @@ impl Core {
         // Entries that an earlier leader committed precede this term's first entry. They are known to be committed only
         // when that entry is.
         let index = self.commit.max(leader.term_start);
-        #[cfg(feature = "mutants")]
-        let index = if self.config.bug == Some(crate::mutants::Mutant::R02) { self.commit } else { index };
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::R12) && self.members.current.voters().len() == 1 {
+        mutant!(self.config, ReadBeforeFirstCommit, index = self.commit);
+        mutant!(self.config, OnlyVoterReadsEarly, {
+            if self.members.current.voters().len() == 1 {
+                out.push(Effect::ReadReady { ticket, index: self.commit });
+                return;
+            }
+        });
+        mutant!(self.config, ReadWithoutQuorum, {
             out.push(Effect::ReadReady { ticket, index: self.commit });
             return;
-        }
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::R01) {
-            out.push(Effect::ReadReady { ticket, index: self.commit });
-            return;
-        }
+        });
         if leader.reads.len() >= self.config.limits.pending_reads_max as usize {
             self.note_bound(Limit::PendingReads, out);
             out.push(Effect::Observe(Observation::Busy));
@@ -83,12 +81,7 @@ impl Core {
             } else {
                 commit
             };
-            #[cfg(feature = "mutants")]
-            let commit = if matches!(self.config.bug, Some(crate::mutants::Mutant::L02 | crate::mutants::Mutant::L15)) {
-                self.commit
-            } else {
-                commit
-            };
+            mutant!(self.config, CommitUnmatchedTail | HeartbeatOvercommits, commit = self.commit);
             self.send(*node, progress.session, round, Body::Heartbeat { commit }, IoId::NOTHING, out);
         }
         if let Role::Leader(leader) = &mut self.role {
@@ -114,8 +107,7 @@ impl Core {
             return;
         };
         let sent = leader.round;
-        #[cfg(feature = "mutants")]
-        let round = if self.config.bug == Some(crate::mutants::Mutant::R03) { sent } else { round };
+        mutant!(self.config, OldAckConfirmsRead, round = sent);
         if let Some(progress) = leader.progress_mut(from)
             && round > progress.round_acked
             && round <= sent
@@ -139,12 +131,11 @@ impl Core {
         leader.lease.confirmed(confirmed);
         let mut served = None;
         while let Some(read) = leader.reads.pop_front_if(|read| read.round <= confirmed) {
-            #[cfg(feature = "mutants")]
-            if self.config.bug == Some(crate::mutants::Mutant::V11)
-                && leader.reads.front().is_some_and(|next| next.round <= confirmed)
-            {
-                continue;
-            }
+            mutant!(self.config, OnlyLastReadAnswered, {
+                if leader.reads.front().is_some_and(|next| next.round <= confirmed) {
+                    continue;
+                }
+            });
             out.push(Effect::ReadReady { ticket: read.ticket, index: read.index });
             served = Some(read.index);
         }

@@ -157,8 +157,7 @@ impl Core {
 
     pub(super) fn append_entries(&mut self, entries: Entries, out: &mut impl Output) {
         let batch = &entries;
-        #[cfg(feature = "mutants")]
-        let batch = &self.as_remembered(batch);
+        mutant!(self.config, StalePayloads, batch = &self.as_remembered(batch));
         self.log.append_batch(batch, |entry, hash| {
             out.push(Effect::Observe(Observation::Appended { id: entry.id, hash }));
             if let Payload::Configuration(next) = &entry.payload {
@@ -285,13 +284,7 @@ impl Core {
     pub(super) fn batch_from(&self, next: LogIndex) -> View<Entries> {
         let limits = self.config.limits;
         let run = self.log.entries(next, limits.append_bytes_max, limits.append_entries_max);
-        #[cfg(feature = "mutants")]
-        let run = match run {
-            View::Ready(entries) if self.config.bug == Some(crate::mutants::Mutant::L12) => {
-                View::Ready(self.with_smaller(&entries))
-            }
-            run => run,
-        };
+        mutant!(self.config, AppendSkipsEntry, run = self.with_smaller(run));
         run
     }
 
@@ -344,16 +337,13 @@ impl Core {
         }
         // Its disk has lost them, or the earlier process of a renewed member has answered for the empty folder.
         let has_lost = prev <= progress.matched;
-        #[cfg(feature = "mutants")]
-        let has_lost = has_lost
-            && (self.config.bug != Some(crate::mutants::Mutant::L24) || !self.members.current.is_voter(answer.from.node));
+        mutant!(self.config, MatchNeverLowered, has_lost = has_lost && !self.members.current.is_voter(answer.from.node));
         if has_lost {
             let acknowledged = progress.forget_matched();
             out.push(Effect::Observe(Observation::FollowerLostEntries { follower: answer.from.node, acknowledged }));
         }
         let is_purged = prev <= self.log.head().index;
-        #[cfg(feature = "mutants")]
-        let is_purged = is_purged && self.config.bug != Some(crate::mutants::Mutant::S12);
+        mutant!(self.config, SnapshotNeverSent, is_purged = false);
         if is_purged {
             // The follower lacks entries that are purged here.
             progress.feed_snapshot(snapshot);
@@ -362,16 +352,13 @@ impl Core {
         }
         let bound = LogId { term: hint.term, index: hint.index.min(prev.prev()).min(progress.next.prev()) };
         let agreed_at_most = self.log.last_not_above(bound).index;
-        #[cfg(feature = "mutants")]
-        let agreed_at_most = match self.config.bug {
-            Some(crate::mutants::Mutant::L20) if prev.0 - agreed_at_most.0 > 50 => self.log.last().index,
-            _ => agreed_at_most,
-        };
+        mutant!(
+            self.config,
+            BoundedBacktracking,
+            agreed_at_most = if prev.0 - agreed_at_most.0 > 50 { self.log.last().index } else { agreed_at_most }
+        );
         progress.probe_behind(agreed_at_most);
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::L07) {
-            progress.matched = progress.next.prev();
-        }
+        mutant!(self.config, RejectionAcknowledges, progress.matched = progress.next.prev());
         self.replicate(out);
     }
 
@@ -402,12 +389,11 @@ impl Core {
             return;
         };
         leader.progress_mut(answer.from.node).filter(|_| !repairs).into_iter().for_each(Progress::end_repair_if_over);
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::L25)
-            && let Some(progress) = leader.progress_mut(answer.from.node).filter(|progress| progress.session == answer.session)
-        {
-            progress.heartbeat_answered(answer.round, tail);
-        }
+        mutant!(self.config, OvertakenAppendsResent, {
+            if let Some(progress) = leader.progress_mut(answer.from.node).filter(|progress| progress.session == answer.session) {
+                progress.heartbeat_answered(answer.round, tail);
+            }
+        });
         let round = leader.round;
         // Half an interval, because the answers to two heartbeats may arrive closer together than those have left.
         let interval_ns = self.config.timing.heartbeat_interval_ns / 2;

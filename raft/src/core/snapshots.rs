@@ -29,8 +29,6 @@ use super::role::Role;
 use super::{Core, Effect, Output};
 use crate::log_view::View;
 use crate::message::{Body, Envelope, SnapshotPart};
-#[cfg(feature = "mutants")]
-use crate::mutants::Mutant;
 use crate::observation::{Observation, Refusal};
 use crate::store::snapshot::SnapshotHeader;
 use crate::types::{IoId, LocalTime, LogId, LogIndex, NodeId, Term};
@@ -178,10 +176,7 @@ impl Core {
     fn purge(&mut self, through: LogId, out: &mut impl Output) {
         self.log.purge(through);
         self.members.purge(through.index);
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(Mutant::S11) {
-            self.log.purge(LogId { term: Term(0), ..through });
-        }
+        mutant!(self.config, PurgeForgetsTerm, self.log.purge(LogId { term: Term(0), ..through }));
         let id = self.number_write();
         self.io.marks.push_back((id, self.log.last()));
         out.push(Effect::Observe(Observation::Purged { through: through.index }));
@@ -204,8 +199,7 @@ impl Core {
         if last.index > self.commit {
             self.persist_hard_state_if_changed(out);
             let is_known = self.log.holds(last);
-            #[cfg(feature = "mutants")]
-            let is_known = is_known || self.config.bug == Some(Mutant::S01) && last.index <= self.log.last().index;
+            mutant!(self.config, SnapshotKeepsConflicts, is_known = is_known || last.index <= self.log.last().index);
             if !is_known {
                 if last.index <= self.log.last().index {
                     self.truncate(last.index.prev(), out);
@@ -253,8 +247,7 @@ impl Core {
             return;
         }
         let is_known = part.last.index <= self.commit && self.lacks.is_none_or(|lacks| lacks.index > part.last.index);
-        #[cfg(feature = "mutants")]
-        let is_known = is_known && self.config.bug != Some(Mutant::S03);
+        mutant!(self.config, OldSnapshotInstalled, is_known = false);
         if is_known {
             // The follower got these entries meanwhile. They are committed, so both logs have them.
             let after = self.everything_so_far();

@@ -80,11 +80,9 @@ impl Core {
         match &self.role {
             Role::Follower(follower) => follower.leader.is_some() && follower.heard_at.is_within_ns(span_ns, now),
             // A node that wants to campaign has already waited long enough for its former leader.
-            #[cfg(feature = "mutants")]
-            Role::PreCandidate(_) if self.config.bug == Some(crate::mutants::Mutant::V03) => true,
+            Role::PreCandidate(_) if mutant!(self.config, PreCandidateStaysSticky) => true,
             Role::PreCandidate(_) | Role::Candidate(_) => false,
-            #[cfg(feature = "mutants")]
-            Role::Leader(_) if self.config.bug == Some(crate::mutants::Mutant::M11) => false,
+            Role::Leader(_) if mutant!(self.config, LeaderNotSticky) => false,
             Role::Leader(leader) => self.quorum_heard_at(leader).is_within_ns(span_ns, now),
         }
     }

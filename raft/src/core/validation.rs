@@ -41,8 +41,7 @@ impl Core {
     fn objection_to_grant(&self, envelope: &Envelope, is_pre_vote: bool) -> Option<Refusal> {
         let stood = envelope.term == self.hard.term && self.hard.vote == Some(self.config.me.node);
         let has_left = !self.awaits_own_vote();
-        #[cfg(feature = "mutants")]
-        let has_left = has_left || self.config.bug == Some(crate::mutants::Mutant::E06);
+        mutant!(self.config, VoteBeforeFsync, has_left = true);
         let asked = (stood && has_left) || is_pre_vote;
         let was_voter = self.membership().is_voter(envelope.from.node) || self.members.since > LogIndex(0);
         (!asked || !was_voter).then_some(Refusal::Unasked)

@@ -123,10 +123,7 @@ impl Core {
     /// The index behind which a witness must keep its log, because replicas may lack these entries. `None` on a replica.
     #[must_use]
     pub fn kept_for_replicas(&self) -> Option<LogIndex> {
-        #[cfg(feature = "mutants")]
-        if self.config.bug == Some(crate::mutants::Mutant::W02) {
-            return None;
-        }
+        mutant!(self.config, WitnessPurgesEarly, return None);
         self.is_witness().then_some(self.witness.replicated)
     }
 

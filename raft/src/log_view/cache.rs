@@ -228,7 +228,7 @@ mod tests {
         assert_eq!((ready(&log), log.cached_bytes()), (vec![4, 5, 6], 12));
     }
 
-    /// L21, a bug of other engines: an entry that was replaced while it was read came back in the place of its successor.
+    /// `StalePayloads`, a bug of other engines: an entry that was replaced while it was read came back in the place of its successor.
     #[test]
     fn what_was_truncated_is_not_served() {
         let mut log = log(&[1; 6]);

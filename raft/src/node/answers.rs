@@ -63,8 +63,7 @@ impl<S: StateMachine> Running<S> {
 
     pub(super) fn answer_queries(&mut self, mut answerable: Option<&mut Vec<(RequestId, Bytes)>>, out: &mut Effects<Node<S>>) {
         let applied = self.seat.applied();
-        #[cfg(feature = "mutants")]
-        let applied = if self.core.has_bug(crate::mutants::Mutant::R09) { self.core.commit_index() } else { applied };
+        mutant!(self.core.config(), ReadBeforeApply, applied = self.core.commit_index());
         while let Some((ticket, query)) = self.waiting.take_query(applied) {
             match &mut answerable {
                 Some(answerable) => answerable.push((ticket, query)),

@@ -377,12 +377,10 @@ impl<S: StateMachine> Running<S> {
 /// The facts about a snapshot of the state at an applied index.
 pub(super) fn header(config: &Config, core: &Core, applied: LogIndex) -> SnapshotHeader {
     let last = core.log().id_at(applied).unwrap_or_default();
-    #[cfg(feature = "mutants")]
-    let last = super::mutants::named_wrongly(config.bug, core, last);
+    mutant!(config, SnapshotIndexTooHigh, last = core.log().id_at(last.index.next()).unwrap_or(last));
     let hash = core.log().hash_at(last.index).unwrap_or_default();
     let members = core.members_at(last.index);
-    #[cfg(feature = "mutants")]
-    let members = super::mutants::members_wrongly(config.bug, core, last).unwrap_or(members);
+    mutant!(config, SnapshotHasOldMembers, members = core.members_before_last_change(last.index));
     SnapshotHeader { cluster: config.cluster, last, hash, members: members.clone() }
 }
 

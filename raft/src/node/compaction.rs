@@ -14,8 +14,6 @@ use crate::applier::{Applier, StateMachine};
 use crate::config::Config;
 use crate::core::{self, Core, SnapshotInput};
 use crate::message::Envelope;
-#[cfg(feature = "mutants")]
-use crate::mutants::Mutant;
 use crate::observation::Observation;
 use crate::process::{Effect, Effects};
 use crate::store::snapshot::SnapshotHeader;
@@ -110,8 +108,7 @@ impl<S: StateMachine> Node<S> {
             core.know_members(header.last.index, &header.members);
         }
         let is_news = match applier {
-            #[cfg(feature = "mutants")]
-            Some(applier) if self.config.raft.bug == Some(Mutant::S03) => {
+            Some(applier) if mutant!(self.config.raft, OldSnapshotInstalled) => {
                 running.seat.replace(*applier);
                 true
             }
@@ -209,8 +206,7 @@ impl<S: StateMachine> Node<S> {
                 self.tell_of_no_snapshot(last, out);
             }
         }
-        #[cfg(feature = "mutants")]
-        self.purge_early(now, last, out);
+        mutant!(self.config.raft, PurgeBeforeSnapshot, self.purge_early(now, last, out));
     }
 }
 

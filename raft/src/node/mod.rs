@@ -421,8 +421,7 @@ impl<S: StateMachine> Node<S> {
         let NodePhase::Running(running) = &mut self.phase else {
             return;
         };
-        #[cfg(feature = "mutants")]
-        running.seat.plant(self.config.raft.bug, now);
+        mutant!(self.config.raft, ExpiryByLocalClock | ExpiryKeepsSession, running.seat.plant(self.config.raft.bug, now));
         running.plan_for_room(&self.store);
         if running.applies_at_once(&self.config.raft, self.pace) {
             running.apply_committed(&mut self.store, out);

@@ -234,8 +234,7 @@ impl<S: StateMachine> Snapshots<S> {
         }
         self.garbage.extend(self.begun.take().map(|(last, _)| part_name(last)));
         let Some(saving) = saving else { return false };
-        #[cfg(feature = "mutants")]
-        let saving = self.take_wrongly(config, saving, last);
+        mutant!(config.raft, SnapshotIndexTooHigh | OldSnapshotRemovedEarly, saving = self.take_wrongly(config, saving, last));
         let mut bytes = Vec::new();
         put_record(&header.encode(), &mut bytes);
         let source = Source::State(Box::new(saving), bytes.into());
@@ -366,10 +365,10 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// Starts the operations that are due.
     pub fn work(&mut self, config: &NodeConfig<S>, store: &mut Wal, out: &mut impl Output) {
-        #[cfg(feature = "mutants")]
-        let as_written = |what| crate::store::mutants::of_snapshot(what, config.raft.bug);
-        #[cfg(not(feature = "mutants"))]
-        let as_written = |what| what;
+        let as_written = |op| {
+            mutant!(config.raft, SnapshotNotSynced, return crate::store::mutants::without_sync(op));
+            op
+        };
         while let Some(piece) = self.next_piece(store) {
             self.pieces.push(store.start_beside(as_written(piece), out));
         }

@@ -12,21 +12,6 @@
 //!
 //! Most programs need only [`handle`]. [`Server`] is the layer below it.
 
-/// Returns whether a mutant of the handle is active (`sim/docs/mutants.md`).
-#[cfg(feature = "mutants")]
-macro_rules! mutant {
-    ($id:ident) => {
-        $crate::server::mutants::is_active($crate::mutants::Mutant::$id)
-    };
-}
-
-#[cfg(not(feature = "mutants"))]
-macro_rules! mutant {
-    ($id:ident) => {
-        false
-    };
-}
-
 // The way of a command: from a handle or a client, into a server, through its node, and to the peers.
 
 pub mod handle;

@@ -168,7 +168,7 @@ impl Run {
 enum Payloads {
     Kept,
     Checked,
-    /// D18: payloads are not verified.
+    /// `PayloadsUnchecked`: payloads are not verified.
     #[cfg(feature = "mutants")]
     Believed,
 }
@@ -222,7 +222,7 @@ impl Reader {
         self.step(bytes, Payloads::Checked)
     }
 
-    /// D18: as [`Self::next`], but payloads are not compared with their checksums.
+    /// `PayloadsUnchecked`: as [`Self::next`], but payloads are not compared with their checksums.
     #[cfg(feature = "mutants")]
     pub(super) fn believe(&mut self, bytes: &[u8]) -> Step {
         self.step(bytes, Payloads::Believed)

@@ -31,7 +31,7 @@ pub struct Replay {
     pub frames: u64,
     /// Unique id of the next segment, from the last seal that was found.
     pub sealed: Option<u64>,
-    /// D11.
+    /// `TruncationNotLogged`.
     #[cfg(feature = "mutants")]
     pub(super) overwrites: bool,
     /// Upper limit of the payload bytes in memory. Beyond it, the oldest payloads are evicted.

@@ -27,7 +27,7 @@ pub struct FrameWriter {
     configuration: Vec<u8>,
     /// The record headers of the frame that is being encoded.
     headers: Vec<[u8; RECORD_HEADER_BYTES]>,
-    /// D11.
+    /// `TruncationNotLogged`.
     #[cfg(feature = "mutants")]
     pub(super) forgets_truncations: bool,
 }

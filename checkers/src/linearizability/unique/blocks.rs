@@ -9,7 +9,7 @@
 //! Not here: compare-and-sets that failed (`refused`).
 
 use super::calls::{Call, Calls, NONE, Node};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use crate::sort;
 
 /// A block: a write, the operations that followed it, and their reads. It may begin with the initial value instead.
@@ -145,7 +145,7 @@ impl Blocks {
             }
         }
         // The remaining values wait for each other in a cycle.
-        (followed == self.needed || Mutant::CirclesAreBlocks.is_active()).then_some(())
+        (followed == self.needed || mutant!(CirclesAreBlocks)).then_some(())
     }
 
     /// Adds the block that begins with `first`, if it has an order. Returns the number of its values.
@@ -174,10 +174,10 @@ impl Blocks {
         let forward = self.blocks.iter().filter(|block| block.is_forward());
         let mut zones: Vec<(u32, u32)> = forward.map(|block| (block.first_return, block.last_invocation)).collect();
         zones.sort_unstable();
-        if zones.windows(2).any(|pair| pair[1].0 < pair[0].1) && !Mutant::ZonesOverlap.is_active() {
+        if zones.windows(2).any(|pair| pair[1].0 < pair[0].1) && !mutant!(ZonesOverlap) {
             return None;
         }
-        if self.blocks.iter().any(|block| block.first_return < block.begins(&zones)) && !Mutant::BlocksWithinZones.is_active() {
+        if self.blocks.iter().any(|block| block.first_return < block.begins(&zones)) && !mutant!(BlocksWithinZones) {
             return None;
         }
         // A zone that ends where another block begins comes first, because it began earlier.
@@ -216,7 +216,7 @@ impl Blocks {
         let mut overtaken = self.blocks[ahead].last_invocation;
         (late.saturating_sub(REACH)..ahead).rev().find(|place| {
             let block = &self.blocks[*place];
-            let in_time = overtaken <= block.first_return || Mutant::BlocksMoveBack.is_active();
+            let in_time = overtaken <= block.first_return || mutant!(BlocksMoveBack);
             let fits = in_time && self.last_value(block) != unexpected;
             overtaken = overtaken.max(block.last_invocation);
             fits
@@ -229,7 +229,7 @@ impl Blocks {
         (late + 1..self.blocks.len().min(late + REACH)).find(|place| {
             let block = &self.blocks[*place];
             let may_begin = ![calls.initial, unexpected].contains(&block.first) && calls.span_of(block.first).invoked <= until;
-            let in_time = block.last_invocation <= overtakes || Mutant::BlocksMoveAhead.is_active();
+            let in_time = block.last_invocation <= overtakes || mutant!(BlocksMoveAhead);
             let fits = may_begin && in_time;
             overtakes = overtakes.min(block.first_return);
             fits
@@ -280,7 +280,7 @@ impl Blocks {
 impl Block {
     /// Adds the next part of the block; `None` if that part returned before an earlier part was invoked.
     fn add(&mut self, first_return: u32, last_invocation: u32) -> Option<()> {
-        if first_return < self.last_invocation && !Mutant::BlocksHaveNoOrder.is_active() {
+        if first_return < self.last_invocation && !mutant!(BlocksHaveNoOrder) {
             return None;
         }
         self.first_return = self.first_return.min(first_return);

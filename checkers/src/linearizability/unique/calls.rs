@@ -7,7 +7,7 @@ use super::super::object::Object;
 use super::super::partition::{Event, NEVER, Op};
 use super::pieces::{Piece, Pieces};
 use crate::model::{Access, Value};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 
 /// A value, named by the piece that was written last; [`Calls::initial`] before any.
 pub(super) type Node = u32;
@@ -159,7 +159,7 @@ impl<'a> Builder<'a> {
             let (place, was_first) = (piece as usize, is_first(node));
             if self.is_append[place] {
                 let before = &mut self.before[place];
-                if *before != NONE && *before != node && !Mutant::AppendsFollowTwoValues.is_active() {
+                if *before != NONE && *before != node && !mutant!(AppendsFollowTwoValues) {
                     return None;
                 }
                 *before = node;

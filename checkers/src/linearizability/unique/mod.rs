@@ -20,7 +20,7 @@ mod refused;
 
 use super::object::Object;
 use super::partition::Partition;
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use blocks::Blocks;
 use calls::Calls;
 
@@ -40,5 +40,5 @@ fn first_death(calls: &Calls, partition: &Partition) -> Option<u32> {
     let (at, operation) = partition.first_death(|end| Blocks::new(calls, end).is_some())?;
     // Blocks ignore failed operations. With them, there may have been no order even earlier.
     let before = refused::order(calls, partition, at, Blocks::new(calls, at)?);
-    (before.is_some() || Mutant::BlameForgetsRefused.is_active()).then_some(operation)
+    (before.is_some() || mutant!(BlameForgetsRefused)).then_some(operation)
 }

@@ -5,7 +5,7 @@
 use super::super::partition::position;
 use crate::intern::{Index, hash_of};
 use crate::model::Value;
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use crate::sort;
 
 /// The number of something that was written, by one operation and once.
@@ -32,7 +32,7 @@ impl<'a> Pieces<'a> {
     /// Gives a written value a number; `None` if it was written before.
     pub(super) fn add(&mut self, value: Value<'a>) -> Option<Piece> {
         let (hash, pieces) = (hash_of(&value), &self.pieces);
-        if self.index.find(hash, |piece| pieces[piece as usize] == value).is_some() && !Mutant::TwiceIsUnique.is_active() {
+        if self.index.find(hash, |piece| pieces[piece as usize] == value).is_some() && !mutant!(TwiceIsUnique) {
             return None;
         }
         let piece = position(self.pieces.len());

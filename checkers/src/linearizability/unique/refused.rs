@@ -7,7 +7,7 @@
 use super::super::partition::{Event, Partition};
 use super::blocks::Blocks;
 use super::calls::{Call, Calls, Node};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use crate::sort;
 
 /// The maximum number of times that blocks are moved. After that the search decides.
@@ -40,7 +40,7 @@ fn place(calls: &Calls, partition: &Partition, end: u32, order: &[(u32, Node)]) 
         }
         if matches!(event, Event::Return(_)) {
             // Operations that are invoked from now on come later.
-            overtaken = if Mutant::RefusedOvertake.is_active() { 0 } else { overtaken.max(place_of[operation as usize]) };
+            overtaken = if mutant!(RefusedOvertake) { 0 } else { overtaken.max(place_of[operation as usize]) };
             continue;
         }
         while gaps.first_return_after[earliest] < span.invoked {
@@ -48,9 +48,7 @@ fn place(calls: &Calls, partition: &Partition, end: u32, order: &[(u32, Node)]) 
         }
         let fits = |gap: &usize| gaps.values[*gap] != unexpected;
         let gap = (earliest.max(overtaken)..gaps.values.len()).find(fits);
-        let Some(gap) =
-            gap.filter(|gap| gaps.last_invocation_before[*gap] <= span.returned || Mutant::RefusedTooLate.is_active())
-        else {
+        let Some(gap) = gap.filter(|gap| gaps.last_invocation_before[*gap] <= span.returned || mutant!(RefusedTooLate)) else {
             homeless.push(operation);
             continue;
         };

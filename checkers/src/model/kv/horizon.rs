@@ -8,7 +8,7 @@
 //! Not here: the effects of the operations (`kv`).
 
 use super::{Input, Output, Use};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use bytes::Bytes;
 use std::collections::BTreeMap;
 
@@ -43,7 +43,7 @@ impl Horizon {
                     grew |= until != 0 && see(&mut seen, expected, until);
                 }
             }
-            if !grew || Mutant::HorizonForgetsUnknownCas.is_active() {
+            if !grew || mutant!(HorizonForgetsUnknownCas) {
                 return horizon;
             }
         }

@@ -7,7 +7,7 @@ mod horizon;
 
 use super::text::{optional, quoted, seen};
 use super::{Access, Call, Model, Use, Value as Seen};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use bytes::Bytes;
 pub use horizon::Horizon;
 use std::borrow::Cow;
@@ -252,9 +252,7 @@ impl Model for Kv {
     fn inert_from(&self, horizon: &Horizon, input: &Input) -> u64 {
         match input {
             Input::Put { value, .. } => horizon.observed_until(value).saturating_add(1),
-            Input::Append { value, .. } if Mutant::HorizonForgetsAppends.is_active() => {
-                horizon.observed_until(value).saturating_add(1)
-            }
+            Input::Append { value, .. } if mutant!(HorizonForgetsAppends) => horizon.observed_until(value).saturating_add(1),
             Input::Append { value, .. } => horizon.contained_until(value).saturating_add(1),
             Input::Get { .. } | Input::Cas { .. } | Input::Delete { .. } => u64::MAX,
         }

@@ -5,7 +5,7 @@
 
 use super::item::Revision;
 use super::machine::Objects;
-use crate::mutants;
+use crate::mutants::mutant;
 
 /// The least jump if the clock is behind the counters. The id of the cluster adds up to 256 times as much.
 const JUMP: u64 = 1 << 40;
@@ -19,10 +19,10 @@ impl Objects {
             false if is_repeated => return,
             false => highest.saturating_add(JUMP + cluster % (256 * JUMP)),
         };
-        if !mutants::is_on("objects/restore-repeats-revisions") {
+        if !mutant!(RestoreRepeatsRevisions) {
             self.history.jump_to(Revision(first));
         }
-        if !mutants::is_on("objects/restore-repeats-lease-ids") {
+        if !mutant!(RestoreRepeatsLeaseIds) {
             self.leases.stamp = first;
         }
         // A holder may have renewed its lease after the backup.

@@ -15,7 +15,7 @@ use squall_raft::{Consistency, Failure, Raft};
 
 use super::leases::Granted;
 use super::machine::{Answer, Command, Objects};
-use crate::mutants;
+use crate::mutants::mutant;
 
 /// The time between two looks at the leases.
 const LOOK_NS: u64 = 50_000_000;
@@ -97,7 +97,7 @@ impl Timers {
         let (now, status, raft) = (raft.env().now(), raft.status(), raft.within(raft.client()?.pace().limit(PATIENCE)));
         let tick = self.note(&look, now);
         self.leads_since = status.is_leader().then(|| self.leads_since.unwrap_or((now, look.clock_ns)));
-        let may_tick = status.is_leader() && status.cluster_version > Some(1) && !mutants::is_on("objects/restart-counts-anew");
+        let may_tick = status.is_leader() && status.cluster_version > Some(1) && !mutant!(RestartCountsAnew);
         if let Some(stamp) = look.last_stamp.filter(|_| may_tick && self.next_tick(tick, &look) <= now) {
             let (from_ns, to_ns) = (tick.clock_ns, tick.clock_at(now));
             if raft.apply(Command::Tick { from_ns, to_ns, stamp }).await?.answer == Ok(Answer::Ticked(true)) {
@@ -158,7 +158,7 @@ impl Timers {
                 due.iter().map(|it| it.1).chain(over.iter().map(|it| it.1)).collect()
             }
             // A lease that was over under an earlier leader has had its grace.
-            Some((_, clock_ns)) if !mutants::is_on("objects/each-leader-spares-leases") => {
+            Some((_, clock_ns)) if !mutant!(EachLeaderSparesLeases) => {
                 over.iter().filter(|(end_ns, _)| *end_ns <= clock_ns).map(|(_, stamp)| *stamp).collect()
             }
             _ => BTreeSet::new(),

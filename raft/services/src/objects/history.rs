@@ -13,7 +13,7 @@ use super::dropped::{Dropped, Written};
 use super::error::Error;
 use super::item::{Item, Revision};
 use super::keys::Keys;
-use crate::mutants;
+use crate::mutants::mutant;
 
 /// A watch finds its events by their keys if it has at most so many keys, and so many new versions.
 const FEW_KEYS: usize = 32;
@@ -136,7 +136,7 @@ impl History {
     pub fn jump_to(&mut self, revision: Revision) {
         self.revision = revision;
         self.compact(revision);
-        if !mutants::is_on("objects/watch-crosses-a-restore") {
+        if !mutant!(WatchCrossesARestore) {
             self.dropped = Dropped::default();
         }
     }

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::error::Error;
 use super::item::LeaseId;
 use super::limits::{ITEM_BYTES, TTL_MAX, TTL_MIN};
-use crate::mutants;
+use crate::mutants::mutant;
 
 /// A lease lasts longer by this part of its time, because the clock of the holder may be slower.
 const DRIFT_PART: u64 = 16;
@@ -31,7 +31,7 @@ pub(super) struct Granted {
 impl Granted {
     /// The time that members wait from the stamp on.
     pub fn span_ns(&self) -> u64 {
-        nanos(self.ttl) + if mutants::is_on("objects/timer-ignores-drift") { 0 } else { nanos(self.ttl) / DRIFT_PART }
+        nanos(self.ttl) + if mutant!(TimerIgnoresDrift) { 0 } else { nanos(self.ttl) / DRIFT_PART }
     }
 }
 
@@ -65,7 +65,7 @@ impl Leases {
 
     pub fn renew(&mut self, id: LeaseId) -> Result<Duration, Error> {
         let Granted { ttl, stamp, .. } = self.get(id)?.0;
-        if !mutants::is_on("objects/expiry-outlives-a-renewal") {
+        if !mutant!(ExpiryOutlivesARenewal) {
             self.remove_stamp(stamp);
         }
         self.stamp += 1;
@@ -83,7 +83,7 @@ impl Leases {
             return false;
         }
         self.clock_ns = to_ns;
-        let began_ns = if mutants::is_on("objects/lease-begins-at-the-tick-before") { from_ns } else { to_ns };
+        let began_ns = if mutant!(LeaseBeginsAtTheTickBefore) { from_ns } else { to_ns };
         for (stamp, lease) in self.by_stamp.range_mut(..=stamp).rev().take_while(|(_, lease)| lease.end_ns.is_none()) {
             self.by_end.insert((*lease.end_ns.insert(began_ns.saturating_add(lease.span_ns())), *stamp));
         }

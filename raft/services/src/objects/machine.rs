@@ -23,7 +23,7 @@ use super::pages::{Page, Want};
 use super::room::Room;
 use super::table::Coverage;
 use super::txn::{Committed, Txn, is_default};
-use crate::mutants;
+use crate::mutants::mutant;
 
 /// The leases in one piece of a snapshot.
 const LEASES_PER_PIECE: usize = 1_024;
@@ -164,7 +164,7 @@ impl Machine for Objects {
                 self.history.compact(oldest);
             }
             Command::Configure(settings) => self.settings = settings,
-            Command::SetQuota(bytes) if mutants::is_on("objects/quota-resets-the-history") => {
+            Command::SetQuota(bytes) if mutant!(QuotaResetsTheHistory) => {
                 self.settings = Settings::default().with_quota(bytes);
             }
             Command::SetQuota(bytes) => self.settings = self.settings.with_quota(bytes),
@@ -206,7 +206,7 @@ impl Machine for Objects {
             let mut piece = Self { settings: self.settings, epoch: self.epoch, ..Self::default() };
             piece.leases.clock_ns = self.leases.clock_ns;
             (piece.history.revision, piece.history.compacted) = (self.history.revision, self.history.compacted);
-            piece.leases.stamp = if mutants::is_on("objects/snapshot-forgets-the-stamp") { 0 } else { self.leases.stamp };
+            piece.leases.stamp = if mutant!(SnapshotForgetsTheStamp) { 0 } else { self.leases.stamp };
             piece
         };
         let (mut pieces, mut leases) = (Vec::new(), self.leases.by_stamp.iter().peekable());

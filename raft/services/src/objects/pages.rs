@@ -17,7 +17,7 @@ use super::error::Error;
 use super::history::History;
 use super::item::{Event, Item, Revision};
 use super::keys::Keys;
-use crate::mutants;
+use crate::mutants::mutant;
 
 /// A page of a watch ends behind so many bytes of events.
 const PAGE_BYTES: u64 = 256 << 10;
@@ -81,7 +81,7 @@ fn pages(wants: &[Want], page: impl Fn(&Want, &mut Work) -> Result<Page, Error>)
 impl History {
     pub fn pull(&self, wants: &[Want]) -> Vec<Result<Page, Error>> {
         pages(wants, |want, work| {
-            if want.from.0 < self.compacted && !mutants::is_on("objects/watch-skips-compacted-events") {
+            if want.from.0 < self.compacted && !mutant!(WatchSkipsCompactedEvents) {
                 return Err(self.too_old(want.from.0));
             }
             Ok(self.page(want, self.chunks.from(want.from).map(|version| (&**version, None)), work))
@@ -112,14 +112,13 @@ impl History {
 
     /// Returns whether a watch gets dropped events. A slow reader gets them only if a large revision has cut the history short.
     fn may_catch_up(&self, Want { keys, from: (from, _), .. }: &Want, is_current: bool) -> bool {
-        if !self.dropped.reaches(*from) || mutants::is_on("objects/large-deletion-ends-other-watches") {
+        if !self.dropped.reaches(*from) || mutant!(LargeDeletionEndsOtherWatches) {
             return false;
         }
         // A key that is older than these revisions was deleted in none of them.
         let is_older = matches!(keys, Keys::One(key) if self.get(key).is_some_and(|item| item.created < *from));
         let is_whole = || is_older || !self.dropped.from(*from).any(|remains| remains.may_lack(keys));
-        (is_current || *from <= self.dropped.last_large)
-            && (is_whole() || mutants::is_on("objects/watch-misses-a-large-deletion"))
+        (is_current || *from <= self.dropped.last_large) && (is_whole() || mutant!(WatchMissesALargeDeletion))
     }
 
     /// A dropped version comes with the one that it has replaced.

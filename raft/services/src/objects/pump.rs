@@ -22,7 +22,7 @@ use super::machine::{Answer, Command, Objects};
 use super::pages::{Page, Want};
 use super::quiet::Quiet;
 use crate::link::{Link, other_answer};
-use crate::mutants;
+use crate::mutants::mutant;
 
 /// The wants in one request. Their keys stay below the limit of a request.
 const WANTS_MAX: usize = 1_024;
@@ -183,7 +183,7 @@ impl<E: Env> Task<'_, E> {
             match applied {
                 Ok(applied) => self.round(applied).await?,
                 Err(Failure::OutOfTime(_)) => {}
-                Err(_) if mutants::is_on("objects/watch-outlives-its-cluster") => std::future::pending().await,
+                Err(_) if mutant!(WatchOutlivesItsCluster) => std::future::pending().await,
                 Err(failure) => return Err(failure.into()),
             }
         }
@@ -261,7 +261,7 @@ impl<E: Env> Task<'_, E> {
         let (client, is_new) = (&self.pump.link.client, !matches!(query, Command::Pull(_)));
         match client.read_at_least::<Objects>(applied, query).await {
             Ok(done) => return Ok(Some((done.index, done.answer?))),
-            Err(Failure::Invalid(_)) if is_new && !mutants::is_on("objects/watch-needs-new-members") => {
+            Err(Failure::Invalid(_)) if is_new && !mutant!(WatchNeedsNewMembers) => {
                 self.is_old_until = self.now().plus_ns(OLD_NS);
             }
             Err(Failure::OutOfTime(_)) => client.env().sleep_until(self.now().plus_ns(PAUSE_NS)).await,

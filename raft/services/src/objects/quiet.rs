@@ -12,7 +12,7 @@ use super::item::Revision;
 use super::keys::{Keys, shared_length};
 use super::pages::Want;
 use super::pump::Readers;
-use crate::mutants;
+use crate::mutants::mutant;
 
 #[derive(Default)]
 pub(super) struct Quiet {
@@ -25,7 +25,7 @@ pub(super) struct Quiet {
 impl Quiet {
     /// Adds a watch that is at the beginning of a revision.
     pub fn add(&mut self, want: Want, readers: Readers) {
-        if self.count == 0 || want.from.0 < self.next || mutants::is_on("objects/quiet-watches-follow-the-newest") {
+        if self.count == 0 || want.from.0 < self.next || mutant!(QuietWatchesFollowTheNewest) {
             self.next = want.from.0;
         }
         self.count += 1;
@@ -59,7 +59,7 @@ impl Quiet {
         let mut stems = Vec::from_iter(self.by_stem.range::<[u8], _>(keys.bounds()).map(|(stem, _)| stem.clone()));
         let (first, mut end) = (keys.first(), Bound::Excluded(&keys.first()[..]));
         while let Some((stem, _)) = self.by_stem.range::<[u8], _>((Bound::Unbounded, end)).next_back()
-            && !mutants::is_on("objects/quiet-prefix-is-not-woken")
+            && !mutant!(QuietPrefixIsNotWoken)
         {
             end = if first.starts_with(stem) {
                 stems.push(stem.clone());

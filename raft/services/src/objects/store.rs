@@ -22,7 +22,7 @@ use super::table::Scans;
 use super::txn::{Committed, Found, Op, Outcome, Range, Txn};
 use super::watch::Watch;
 use crate::link::{Link, other_answer};
-use crate::mutants;
+use crate::mutants::mutant;
 
 /// The pause before a renewal that has failed is repeated.
 const PAUSE_NS: u64 = 20_000_000;
@@ -122,7 +122,7 @@ impl<E: Env> Store<E> {
     }
 
     pub(super) async fn read(&self, query: Command) -> Result<Answer, Error> {
-        if !self.is_local && !mutants::is_on("objects/each-read-is-local") {
+        if !self.is_local && !mutant!(EachReadIsLocal) {
             return self.link.read(query).await?;
         }
         if let Some(member) = &self.link.member {
@@ -146,7 +146,7 @@ impl<E: Env> Store<E> {
 
     /// Sends a transaction in version 1, which all members read, and in version 2 only if that can help.
     async fn write(&self, txn: Txn) -> Result<Answer, Error> {
-        let copy = (txn.deletes_and_puts() && !mutants::is_on("objects/quota-ignores-deletions")).then(|| txn.clone());
+        let copy = (txn.deletes_and_puts() && !mutant!(QuotaIgnoresDeletions)).then(|| txn.clone());
         match (self.link.apply_if_room(Command::Txn(txn)).await?.ok_or(Error::Full)?, copy) {
             (Err(full @ Error::Quota { .. }), Some(txn)) => self.apply_if_upgraded(Command::Exchange(txn)).await?.ok_or(full),
             (answer, _) => answer,
@@ -291,7 +291,7 @@ impl<E: Env> Store<E> {
     async fn lease_by(&self, command: Command) -> Result<Lease, Error> {
         let sent = self.cluster().env().now();
         if let Answer::Granted(id, ttl) = self.link.apply_if_room(command).await?.ok_or(Error::Full)?? {
-            let sent = if mutants::is_on("objects/holder-counts-from-the-answer") { self.cluster().env().now() } else { sent };
+            let sent = if mutant!(HolderCountsFromTheAnswer) { self.cluster().env().now() } else { sent };
             Ok(Lease { id, ttl, sent })
         } else {
             Err(other_answer())
@@ -314,12 +314,12 @@ impl<E: Env> Store<E> {
                     }
                 }
             };
-            let lasts = if mutants::is_on("objects/holder-is-told-late") { 2 * lease.ttl } else { lease.ttl };
+            let lasts = if mutant!(HolderIsToldLate) { 2 * lease.ttl } else { lease.ttl };
             lease = tokio::select! {
                 biased;
                 () = env.sleep_until(lease.sent.plus_ns(nanos(lasts))) => return Error::LeaseLost(lease.id),
                 renewed = renewal => match renewed {
-                    Ok(_) if mutants::is_on("objects/holder-forgets-its-renewal") => lease,
+                    Ok(_) if mutant!(HolderForgetsItsRenewal) => lease,
                     Ok(renewed) => renewed,
                     Err(error) => return error,
                 },

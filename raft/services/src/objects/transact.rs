@@ -13,7 +13,7 @@ use super::item::{Item, LeaseId, Revision, bytes_of};
 use super::limits::{ANSWER_BYTES_MAX, at_most};
 use super::machine::Objects;
 use super::txn::{Committed, Condition, Found, Op, Outcome, Range, Relation, Target, Txn};
-use crate::mutants;
+use crate::mutants::mutant;
 
 impl Objects {
     pub(super) fn transact(&mut self, txn: Txn, version: u32) -> Result<Committed, Error> {
@@ -107,7 +107,7 @@ impl Objects {
         };
         let mut items = self.history.range(keys, None).peekable();
         match items.peek() {
-            Some(first) if mutants::is_on("objects/condition-sees-one-key") => holds(first),
+            Some(first) if mutant!(ConditionSeesOneKey) => holds(first),
             Some(_) => items.all(holds),
             None => !matches!(target, Target::Value(_)) && holds(&Item::default()),
         }

@@ -18,7 +18,7 @@ use super::keys::Keys;
 use super::pages::Want;
 use super::pump::{Delivered, Pump};
 use super::txn::check_keys;
-use crate::mutants;
+use crate::mutants::mutant;
 
 /// The changes of some keys, in the order of their revisions. It misses and repeats none, and waits while no member can be reached.
 ///
@@ -68,7 +68,7 @@ impl<E: Env> Watch<E> {
                 }
             } else if let Some(change) = next {
                 self.read += 1;
-                if change.revision < self.want.from.0 || mutants::is_on("objects/watch-splits-a-revision") {
+                if change.revision < self.want.from.0 || mutant!(WatchSplitsARevision) {
                     return Poll::Ready(Ok(change.clone()));
                 }
                 self.begun = change.events.to_vec();
@@ -78,7 +78,7 @@ impl<E: Env> Watch<E> {
             let delivered = ready!(Pin::new(coming).poll(context)).unwrap_or(Err(Failure::Stopped.into()));
             self.coming = delivered.map(|page| {
                 (self.changes, self.read, self.want.from) = (page.changes, 0, page.next);
-                if mutants::is_on("objects/watch-skips-a-revision") {
+                if mutant!(WatchSkipsARevision) {
                     self.want.from.0 = page.next.0.next();
                 }
                 self.pump.ask(self.want.clone(), page.needs)

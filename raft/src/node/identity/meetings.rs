@@ -336,8 +336,7 @@ impl Identity {
                 verdict::judge((node, from.incarnation), greeting, known, Standing { present, committed, stored })
             }
         };
-        #[cfg(feature = "mutants")]
-        let verdict = verdict.overlooked_by(context.config.bug);
+        mutant!(context.config, EmptiedFolderAccepted | OlderCopyAccepted, verdict = verdict.overlooked_by(context.config.bug));
         if let Verdict::Refused(objection) = verdict {
             let contact = self.contact(node);
             let is_earlier = |heard: &Greeting| heard.history.starts.iter().rev().skip(1).any(|start| start.tag == tag);

@@ -112,10 +112,7 @@ impl Record {
                 (false, false) => Founding::Unknown { members: record.first.clone(), first: record.first.clone() },
             };
         }
-        #[cfg(feature = "mutants")]
-        if config.bug == Some(crate::mutants::Mutant::I05) {
-            record.first = config.membership.clone();
-        }
+        mutant!(config, FirstMembersFromSettings, record.first = config.membership.clone());
         let starts = &mut record.history.starts;
         let mut number = starts.last().map_or(1, |start| start.number.saturating_add(1));
         if found.is_damaged && !starts.is_empty() {

@@ -36,19 +36,20 @@ pub(super) enum Verdict {
 impl Verdict {
     /// The verdict of a node with a mutant.
     pub const fn overlooked_by(self, bug: Option<crate::mutants::Mutant>) -> Self {
-        use crate::mutants::Mutant::{I01, I02};
+        use crate::mutants::Mutant;
         match (bug, self) {
-            (Some(I01), Self::Refused(Objection::OtherFolder)) | (Some(I02), Self::Refused(Objection::OlderCopy)) => Self::Counts,
+            (Some(Mutant::EmptiedFolderAccepted), Self::Refused(Objection::OtherFolder))
+            | (Some(Mutant::OlderCopyAccepted), Self::Refused(Objection::OlderCopy)) => Self::Counts,
             _ => self,
         }
     }
 }
 
-/// I06: the memory of a member, if any start with the same number passes for the remembered one.
+/// `StartsComparedByNumber`: the memory of a member, if any start with the same number passes for the remembered one.
 #[cfg(feature = "mutants")]
 pub(super) fn mistaken(bug: Option<crate::mutants::Mutant>, known: &Known, history: &History) -> Option<Known> {
     let start = *history.starts.iter().find(|start| start.number == known.start.number)?;
-    (bug == Some(crate::mutants::Mutant::I06)).then_some(Known { start, ..*known })
+    (bug == Some(crate::mutants::Mutant::StartsComparedByNumber)).then_some(Known { start, ..*known })
 }
 
 /// Judges the greeting of a node that claims an incarnation. Returns what must be remembered of it, too.

@@ -362,7 +362,7 @@ impl<E: Env> ClusterClient<E> {
 
     /// A command without a session. A follower that forwards it must not take an earlier barrier for this one, so its number is drawn.
     fn new_barrier(&self) -> Request {
-        let sequence = if mutant!(C05) { 1 } else { (self.shared.env.entropy() >> 16) + 1 };
+        let sequence = if mutant!(BarriersShareNumber) { 1 } else { (self.shared.env.entropy() >> 16) + 1 };
         Request::Command { session: NO_SESSION, sequence, first_outstanding: sequence, command: Bytes::new() }
     }
 
@@ -384,7 +384,7 @@ impl<E: Env> ClusterClient<E> {
             let (mut pauses, mut member) = (self.pauses(), self.pass_barrier(until).await?);
             loop {
                 let named = match self.status_of(&member, until).await {
-                    Ok(status) if !status.is_leader() && !mutant!(C04) => status.leader,
+                    Ok(status) if !status.is_leader() && !mutant!(ForwarderTakenForLeader) => status.leader,
                     // A follower that forwards commands passes a barrier, too.
                     Err(_) if self.is_handle(&member) => None,
                     status => return Ok((member, status.ok())),

@@ -83,7 +83,7 @@ impl<E: Env> ClusterClient<E> {
             });
         };
         let mut entrances =
-            Vec::from_iter(seen.iter().filter(|seen| seen.is_detour() && !mutant!(C08)).map(|seen| seen.name.clone()));
+            Vec::from_iter(seen.iter().filter(|seen| seen.is_detour() && !mutant!(BalancerUnused)).map(|seen| seen.name.clone()));
         entrances.dedup();
         let bond = Arc::new(bond.through(entrances));
         status.origin.into_iter().for_each(|origin| _ = bond.origin.set(origin));

@@ -523,7 +523,7 @@ impl<E: Env> ClientState<E> {
             let now = self.env.now();
             if now >= until {
                 let standing = self.standing();
-                let is_unknown = errand.is_uncertain() && !mutant!(C02);
+                let is_unknown = errand.is_uncertain() && !mutant!(TimeoutMeansNoEffect);
                 return Err(if is_unknown { Failure::Unknown(standing) } else { Failure::OutOfTime(standing) });
             }
             let next = lock(&self.route).next(now);

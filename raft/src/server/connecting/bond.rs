@@ -70,7 +70,7 @@ impl Bond {
         let mut met = lock(&self.met);
         // A member that has moved has started again, too.
         let is_copy = met.get(&node).is_some_and(|(last, address)| boot <= *last && *address != told.address);
-        if is_copy || told.origin.is_some_and(|origin| *self.origin.get_or_init(|| origin) != origin && !mutant!(F06)) {
+        if is_copy || told.origin.is_some_and(|origin| *self.origin.get_or_init(|| origin) != origin && !mutant!(OriginIgnored)) {
             return false;
         }
         met.insert(node, (boot, told.address.clone()));
@@ -94,7 +94,7 @@ pub(in crate::server) fn is_kin(
     let shares_member = is_member(theirs.id) || theirs.members.iter().any(|member| is_member(member.id));
     cluster == theirs.cluster
         && match (origin, theirs.origin) {
-            (Some(ours), Some(theirs)) => ours == theirs || mutant!(F06),
+            (Some(ours), Some(theirs)) => ours == theirs || mutant!(OriginIgnored),
             (None, None) => shares_member || cluster.0.checked_ilog10() == Some(DRAWN_DIGITS - 1),
             _ => shares_member,
         }

@@ -186,7 +186,7 @@ async fn survey_name<E: Env>(env: &E, name: &str, question: &Question) -> Vec<Si
     };
     let asked = Vec::from_iter(addresses.iter().map(|address| sample(env, name, address, question)));
     let mut seen = all(asked).await.concat();
-    if mutant!(F02) {
+    if mutant!(OnlyFirstAddressAsked) {
         seen.truncate(1);
     }
     // A name such as `localhost` has addresses of both IP versions, and its node may listen at one only.

@@ -44,7 +44,7 @@ impl<E: Env> ClusterClient<E> {
                     unchecked.push(member.id);
                     continue;
                 }
-                if mutant!(C01) && status.snapshot.index > LogIndex(0) {
+                if mutant!(StaleBackup) && status.snapshot.index > LogIndex(0) {
                     return Ok(status);
                 }
                 let mut taken = self.snapshot_including(member.id, leader.applied_index).await;
@@ -82,7 +82,7 @@ impl<E: Env> ClusterClient<E> {
     /// The members whose state differs from one that most of so many members have.
     async fn outvoted(&self, leader: &Status, members: usize) -> Vec<NodeId> {
         let differing = |status: &Status| Vec::from_iter(status.members.iter().filter_map(|it| it.differs_at.and(Some(it.id))));
-        if differing(leader).is_empty() || mutant!(U08) {
+        if differing(leader).is_empty() || mutant!(BackupOfDivergedLeader) {
             return Vec::new();
         }
         let statuses = self.statuses().await.into_iter().filter_map(|(.., status)| status.ok());

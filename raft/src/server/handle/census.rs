@@ -87,7 +87,7 @@ impl<'a> Census<'a> {
         let is_silent = |name: &&[Sighting]| name.iter().all(|seen| seen.card.is_err() && !self.is_me(seen));
         let silent = self.seen.chunk_by(|one, other| one.name == other.name).filter(is_silent).filter(is_new).count();
         self.expected
-            .or(self.is_listed().then(|| if mutant!(F14) { self.names() } else { self.nodes().len() + silent }))
+            .or(self.is_listed().then(|| if mutant!(SpellingsCountTwice) { self.names() } else { self.nodes().len() + silent }))
             .map_or(0, |nodes| nodes / 2 + 1)
     }
 
@@ -142,10 +142,10 @@ impl<'a> Census<'a> {
             return Err("the list does not reach this node, so it bootstraps no cluster".to_owned());
         }
         match (self.expected, self.seen.iter().find(|seen| self.is_open(seen))) {
-            (Some(expected), _) if nodes.len() < expected && !mutant!(F01) => {
+            (Some(expected), _) if nodes.len() < expected && !mutant!(BootstrapBeforeAllAnswer) => {
                 Err(format!("found {} of the {expected} nodes that a new cluster needs, {TOGETHER}", nodes.len()))
             }
-            (None, Some(open)) if !mutant!(F01) => Err(uncounted(&open.name)),
+            (None, Some(open)) if !mutant!(BootstrapBeforeAllAnswer) => Err(uncounted(&open.name)),
             _ if self.silent().next().is_some() => Err(format!("a new cluster needs an answer from the whole list, {TOGETHER}")),
             _ => Ok(digest(nodes.iter().map(ToString::to_string))),
         }
@@ -167,7 +167,7 @@ impl<'a> Census<'a> {
     pub fn founds(self) -> Result<(), String> {
         let ours = self.founders()?;
         for (Sighting { address, .. }, Card { node, told, .. }) in self.others() {
-            match if mutant!(F03) { Some(ours) } else { told.founders } {
+            match if mutant!(ListsNotCompared) { Some(ours) } else { told.founders } {
                 Some(theirs) if theirs != ours => {
                     return Err(format!("{address}: found a list that reaches other nodes, expected the same `join` on all"));
                 }

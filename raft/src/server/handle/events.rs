@@ -280,7 +280,7 @@ impl Hub {
     pub async fn ended(&self) -> Failure {
         loop {
             let changed = self.changed.notified();
-            if lock(&self.state).is_over || mutant!(C07) && self.view().is_err() {
+            if lock(&self.state).is_over || mutant!(EndedTooEarly) && self.view().is_err() {
                 return self.view().err().unwrap_or(Failure::Stopped);
             }
             changed.await;

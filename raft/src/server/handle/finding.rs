@@ -125,7 +125,7 @@ impl<E: Env> Search<'_, E> {
                 None => self.begin(census).await,
             };
             match round {
-                Ok((record, address)) if mutant!(F11) && known.is_some() => {
+                Ok((record, address)) if mutant!(RestartSkipsBootstrapWait) && known.is_some() => {
                     return Ok(Outcome { voters: 0, record, address, seen });
                 }
                 Ok((record, address)) => {
@@ -160,7 +160,7 @@ impl<E: Env> Search<'_, E> {
                 troubles(census),
                 self.settings.listen
             ));
-            if mutant!(F08) {
+            if mutant!(LateNameFailsStart) {
                 return Obstacle::Final(error);
             }
             // A name may resolve late.
@@ -173,7 +173,9 @@ impl<E: Env> Search<'_, E> {
     async fn resume(&self, census: Census<'_>, known: &Known) -> Result<(Record, String), Obstacle> {
         let Known { record, has_peers, is_new_cluster, has_met_copy } = known;
         let mut copies = census.others().filter(|(_, card)| (card.cluster, card.node) == (Some(record.cluster), record.me.node));
-        if let Some((seen, copy)) = copies.find(|(_, copy)| *has_met_copy || !copy.told.yields).filter(|_| !mutant!(F05)) {
+        if let Some((seen, copy)) =
+            copies.find(|(_, copy)| *has_met_copy || !copy.told.yields).filter(|_| !mutant!(RestoredCopiesContinue))
+        {
             // A supervisor starts this node again, also while the other one is down. Only a founder's folder could lead alone then.
             if !has_met_copy && record.is_founder() {
                 record::note_copy(self.env).await.map_err(Obstacle::Final)?;
@@ -187,7 +189,7 @@ impl<E: Env> Search<'_, E> {
             census.others().filter(|(seen, _)| !seen.status().is_ok_and(|it| it.role.is_some() || it.halted.is_some()));
         let mut rivals =
             starting.filter_map(|(seen, card)| Some((&seen.address, card.cluster.filter(|it| *it != record.cluster)?)));
-        if let Some((address, other)) = rivals.next().filter(|_| *is_new_cluster && !mutant!(F09)) {
+        if let Some((address, other)) = rivals.next().filter(|_| *is_new_cluster && !mutant!(RestoresSplitCluster)) {
             return Err(refuse(format!(
                 "{address}: found a node of cluster {other} that starts, expected an empty one, because cluster {} begins with this \
                  folder; restore on one machine only, keep the folders of the others, and start those with new folders",
@@ -217,7 +219,7 @@ impl<E: Env> Search<'_, E> {
         lock(&self.responder.answer).told.founders = census.founders_to_tell(before).filter(|_| is_ready);
         let (calls, has_no_list) = (lock(&self.responder.calls).clone(), census.seen.is_empty());
         let former = calls.member.filter(|(_, has_same_list)| {
-            mutant!(F04) || has_no_list || *has_same_list && census.is_alone() && census.founders().is_ok()
+            mutant!(JoinAnyCaller) || has_no_list || *has_same_list && census.is_alone() && census.founders().is_ok()
         });
         let caller = calls.operator.filter(|_| has_no_list || census.is_listed()).or(former.map(|(member, _)| member));
         let mut seen = self.ask(caller.and_then(|caller| caller.address).as_slice(), false).await;
@@ -257,7 +259,7 @@ impl<E: Env> Search<'_, E> {
         // A leader applies no barrier while it encodes its state. The join waits for that.
         let is_busy = answers.iter().any(|(_, status)| status.is_leader() && is_at_work(status));
         if !is_busy
-            && !mutant!(F13)
+            && !mutant!(JoinWithoutQuorum)
             && let Err(failure) = client.within(left.clamp(QUORUM, self.scale.time(QUORUM))).barrier().await
         {
             return Err(wait(format!(

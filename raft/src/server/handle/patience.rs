@@ -29,14 +29,14 @@ impl<T: PartialEq> Patience<T> {
 
     /// Notes the present figures. Each change of them is progress.
     pub fn reach(&mut self, now: LocalTime, figures: T) {
-        if self.reached.as_ref() != Some(&figures) && !mutant!(J05) {
+        if self.reached.as_ref() != Some(&figures) && !mutant!(TimeoutDespiteProgress) {
             (self.reached, self.reached_at, self.worked_at) = (Some(figures), now, now);
         }
     }
 
     /// Notes that work without figures is under way.
     pub fn work(&mut self, now: LocalTime) {
-        self.worked_at = now.min(self.reached_at.plus_ns(if mutant!(J05) { 0 } else { WORK_NS }));
+        self.worked_at = now.min(self.reached_at.plus_ns(if mutant!(TimeoutDespiteProgress) { 0 } else { WORK_NS }));
     }
 
     /// The time that is left; 0 when the wait is over.

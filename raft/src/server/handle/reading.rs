@@ -154,7 +154,9 @@ impl<E: Env> Untyped<E> {
             let request = match consistency {
                 Consistency::Local => return self.inner.hub.until(|view| view.is_running.then_some(())).await,
                 Consistency::AtLeast(index) => return self.inner.hub.until(|view| (view.applied >= index).then_some(())).await,
-                Consistency::Lease if mutant!(C03) && self.inner.hub.view()?.leadership.is_leader => return Ok(()),
+                Consistency::Lease if mutant!(LeaseReadWithoutLease) && self.inner.hub.view()?.leadership.is_leader => {
+                    return Ok(());
+                }
                 Consistency::Lease if self.inner.hub.view()?.leadership.is_leader => Request::LeaseQuery { query: Bytes::new() },
                 Consistency::Lease | Consistency::Linearizable => Request::FollowerQuery { query: Bytes::new() },
             };

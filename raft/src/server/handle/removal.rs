@@ -37,9 +37,9 @@ impl<E: Env> Inner<E> {
             let was_added = own.contains(self.id) || earlier.iter().any(|at| core.members_at(*at).contains(self.id));
             // Later changes may hide that entry here. A present leader has it in any case, because it was committed.
             let has_all = own_since > LogIndex(0) && peer.is_leader() && peer.term >= core.hard_state().term;
-            (was_added || has_all && !mutant!(J04)) && proves_removal(self.id, own_since, peer, since, &members)
+            (was_added || has_all && !mutant!(BatchedRemovalMissed)) && proves_removal(self.id, own_since, peer, since, &members)
         });
-        if is_proved && !mutant!(J03) {
+        if is_proved && !mutant!(RemovalOnlyFromLog) {
             tell_of_removal(self.id, since);
             self.hub.note_removal();
         }

@@ -48,7 +48,7 @@ async fn act_on<E: Env>(inner: &Inner<E>, seen: &[Sighting]) {
     let caller = inner.shared.upgrade().and_then(|shared| lock(&shared.profile().copy).take());
     let caller = caller.filter(|(_, origin)| is_only_voter(&own) || bond::differ(own.origin, *origin));
     let called = caller.map(|(address, _)| about_copy(&address, &format!("this one is {}", side(&own))));
-    if let Some(words) = copy_among(&own, seen).or(called).filter(|_| !mutant!(F05)) {
+    if let Some(words) = copy_among(&own, seen).or(called).filter(|_| !mutant!(RestoredCopiesContinue)) {
         // This comes first, because a service exits when its member halts.
         if let Err(error) = record::note_copy(&inner.env).await {
             tracing::warn!(target: "squall", node = own.id.0, "{error}");
@@ -64,7 +64,10 @@ async fn act_on<E: Env>(inner: &Inner<E>, seen: &[Sighting]) {
     if let Some(shared) = inner.shared.upgrade() {
         shared.note_problem(
             ProblemKind::Split,
-            strangers(&own, seen).next().filter(|_| !mutant!(P06)).map(|(at, theirs)| about_stranger(&own, at, theirs)),
+            strangers(&own, seen)
+                .next()
+                .filter(|_| !mutant!(OtherClusterUnreported))
+                .map(|(at, theirs)| about_stranger(&own, at, theirs)),
         );
     }
 }
@@ -84,7 +87,8 @@ pub(super) fn objection(own: &Status, seen: &[Sighting]) -> Option<String> {
         .flat_map(|seen| &seen.card)
         .any(|card| card.cluster == Some(own.cluster) && card.node != own.id && own.member(card.node).is_some())
         || members_among(own, seen).next().is_some();
-    let stranger = strangers(own, seen).find(|(_, theirs)| !is_confirmed && !has_begun_empty(theirs) || mutant!(F07));
+    let stranger =
+        strangers(own, seen).find(|(_, theirs)| !is_confirmed && !has_begun_empty(theirs) || mutant!(YieldToEmptyPeer));
     copy_among(own, seen).or_else(|| stranger.map(|(at, theirs)| about_stranger(own, at, theirs)))
 }
 
@@ -112,7 +116,7 @@ fn copy_among(own: &Status, seen: &[Sighting]) -> Option<String> {
         let is_ahead = bond::are_kin(own, theirs) && theirs.commit_index > own.last_index;
         let is_copy = if is_only_voter(own) { is_twin || is_ahead } else { is_twin && bond::differ(own.origin, theirs.origin) };
         let sides = || format!("that one is {}, and this one is {}", side(theirs), side(own));
-        (is_copy && !mutant!(F05)).then(|| about_copy(bond::address_of(theirs).unwrap_or(name), &sides()))
+        (is_copy && !mutant!(RestoredCopiesContinue)).then(|| about_copy(bond::address_of(theirs).unwrap_or(name), &sides()))
     })
 }
 

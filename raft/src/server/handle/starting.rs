@@ -167,7 +167,7 @@ fn check_finished(folder: &Path) -> Result<(), BuildError> {
 impl Settings {
     /// Returns whether the node may found a cluster.
     pub(super) fn founds(&self) -> bool {
-        (self.may_found || mutant!(F10)) && self.role == Role::Voter
+        (self.may_found || mutant!(ForbiddenBootstrap)) && self.role == Role::Voter
     }
 
     /// Describes the state machine of a folder or a cluster, unless it is this node's.
@@ -305,7 +305,7 @@ async fn prepare<E: Env>(
     let known = known.map(|record| Known {
         has_peers: !record.peers.is_empty() || file.is_some_and(|file| file.addresses().len() > 1),
         is_new_cluster: record.is_founder() && !content.has_joined,
-        has_met_copy: content.has_met_copy && !mutant!(F15),
+        has_met_copy: content.has_met_copy && !mutant!(CopyForgotten),
         record,
     });
     let quiet_ns = if settings.may_be_expected { limits.redial_max_ns.saturating_mul(3) } else { 0 };

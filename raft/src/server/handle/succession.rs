@@ -82,7 +82,7 @@ impl Joiner {
             return Ok(former);
         }
         let gone = voters()
-            .filter(|voter| voter.is_gone_for(enough) && !mutant!(J01))
+            .filter(|voter| voter.is_gone_for(enough) && !mutant!(SilentVoterNotReplaced))
             .max_by_key(|voter| (voter.kind == Kind::Voter, voter.silent_for));
         match (former.or(gone), voters().find(|voter| voter.silent_for < self.grace())) {
             (None, Some(undecided)) => Err(*undecided),

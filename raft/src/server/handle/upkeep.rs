@@ -96,7 +96,7 @@ impl Upkeep {
                 inner.hear_address(member, address);
             }
             // The log of a node that is no member does not lead its client to the leader.
-            if !inner.has_joined() && !mutant!(J02) || own.is_removed {
+            if !inner.has_joined() && !mutant!(JoinKeepsFirstAddresses) || own.is_removed {
                 working_addresses(theirs, address).for_each(|(member, address)| inner.client.know(member, address));
             }
         }

@@ -62,10 +62,7 @@ where
     let _reader = link.tasks.spawn_owned(reader.read(read_half, receiver));
     let Link { shared, lanes, peer, .. } = link;
     let mut writer = Writer { shared, lanes, peer, kinds, read_side, bytes: BytesMut::new(), parts: None };
-    #[cfg(feature = "mutants")]
-    {
-        writer.bytes = lanes.last_batch();
-    }
+    mutant!(shared, ReconnectResendsBatch, writer.bytes = lanes.last_batch());
     writer.write(write_half).await;
 }
 
@@ -181,8 +178,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Writer<'_, S, E> {
         }
         let deadline = now.plus_ns(limits.write_deadline_ns(self.bytes.len()));
         add(&self.shared.counters.bytes_sent, self.bytes.len() as u64);
-        #[cfg(feature = "mutants")]
-        self.lanes.keep_batch(&self.bytes);
+        mutant!(self.shared, ReconnectResendsBatch, self.lanes.keep_batch(&self.bytes));
         let bytes = &mut self.bytes;
         let sent = async {
             stream.write_all_buf(bytes).await?;
@@ -217,10 +213,7 @@ impl<S: StateMachine + Send + 'static, E: Env> StreamReader<S, E> {
             if frames > 0 || receiver.buffer().is_empty() {
                 incomplete_since = None;
             }
-            #[cfg(feature = "mutants")]
-            if self.shared.bug == Some(crate::mutants::Mutant::T01) {
-                receiver.buffer().clear();
-            }
+            mutant!(self.shared, PartialFrameDropped, receiver.buffer().clear());
             match stream.read_buf(receiver.buffer()).await {
                 Ok(read) if read > 0 => add(&self.shared.counters.bytes_received, read as u64),
                 _ => {

@@ -40,7 +40,7 @@ struct Queues {
     called: bool,
     #[cfg(feature = "mutants")]
     bug: Option<crate::mutants::Mutant>,
-    /// Mutant T03: the last batch that was handed to a stream.
+    /// Mutant `ReconnectResendsBatch`: the last batch that was handed to a stream.
     #[cfg(feature = "mutants")]
     last_batch: bytes::BytesMut,
 }
@@ -136,10 +136,7 @@ impl Lanes {
 
     #[cfg(feature = "mutants")]
     pub(super) fn keep_batch(&self, batch: &bytes::BytesMut) {
-        let queues = &mut *lock(&self.queues);
-        if queues.bug == Some(crate::mutants::Mutant::T03) {
-            queues.last_batch.clone_from(batch);
-        }
+        lock(&self.queues).last_batch.clone_from(batch);
     }
 
     #[cfg(feature = "mutants")]
@@ -149,13 +146,11 @@ impl Lanes {
 
     /// Notes that the peer has answered, which closes its breaker.
     pub(super) fn peer_answered(&self) {
-        #[cfg(feature = "mutants")]
-        {
-            let queues = lock(&self.queues);
-            if queues.bug == Some(crate::mutants::Mutant::T05) && queues.breaker.state() == super::breaker::State::HalfOpen {
+        mutant!(lock(&self.queues), BreakerNeverCloses, {
+            if lock(&self.queues).breaker.state() == super::breaker::State::HalfOpen {
                 return;
             }
-        }
+        });
         self.with_breaker(Breaker::on_success);
     }
 
@@ -186,18 +181,12 @@ impl Lanes {
 
 impl Queues {
     fn takes(&self, lane: Lane) -> bool {
-        #[cfg(feature = "mutants")]
-        if self.bug == Some(crate::mutants::Mutant::T04) {
-            return true;
-        }
+        mutant!(self, UnboundedBacklog, return true);
         self.breaker.allows(lane)
     }
 
     fn has_room(&self, message: &Message, limits: &Limits) -> bool {
-        #[cfg(feature = "mutants")]
-        if self.bug == Some(crate::mutants::Mutant::T04) {
-            return true;
-        }
+        mutant!(self, UnboundedBacklog, return true);
         match message.lane() {
             Lane::Control => {
                 let is_new_kind =

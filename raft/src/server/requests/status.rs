@@ -150,7 +150,9 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if matches!(observation, Observation::SnapshotTaken { .. }) {
             self.profile.gate.iter().for_each(|gate| gate.snapshot_taken());
         }
-        let is_dropped = self.has_snapshots && !mutant!(P02) && matches!(observation, Observation::SnapshotDropped { .. });
+        let is_dropped = self.has_snapshots
+            && !mutant!(SnapshotFailureUnreported)
+            && matches!(observation, Observation::SnapshotDropped { .. });
         let problem = is_dropped.then(|| {
             let refusal = self.profile.gate.as_ref().and_then(|gate| gate.snapshot_refusal());
             let of_disk = || self.env.disk_beside().unwrap_or_else(|| self.env.clone()).about_disk().failure;

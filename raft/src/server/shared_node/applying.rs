@@ -111,7 +111,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             }
             Ok(_) => {}
             Err(words) => {
-                state.last_words = (!mutant!(P09)).then_some(words);
+                state.last_words = (!mutant!(PanickedCommandUnnamed)).then_some(words);
                 self.halt(&mut state, "a panic within the node");
             }
         }

@@ -33,13 +33,13 @@ where
                 next = ops.recv() => next,
             };
             let Some((op, what)) = next else { return };
-            #[cfg(feature = "mutants")]
-            if shared.bug == Some(crate::mutants::Mutant::T02) && what.is_sync() {
-                shared.handle(Input::DiskDone { op, result: Ok(DiskReply::Done) });
-                // The result does not matter, because the node was told of a success before.
-                let _ = env.disk(what).await;
-                continue;
-            }
+            mutant!(shared, SyncReportedEarly, {
+                if what.is_sync() {
+                    shared.handle(Input::DiskDone { op, result: Ok(DiskReply::Done) });
+                    let _ = env.disk(what).await;
+                    continue;
+                }
+            });
             Begun::begin(op, execute(&env, what)).await
         };
         let (op, result) = under_way.end().await;
@@ -48,8 +48,7 @@ where
         }
         let is_stopped = poll_fn(|context| Poll::Ready(stops.as_mut().poll(context).is_ready())).await;
         let looks_ahead = !is_stopped;
-        #[cfg(feature = "mutants")]
-        let looks_ahead = looks_ahead && shared.bug != Some(crate::mutants::Mutant::T02);
+        mutant!(shared, SyncReportedEarly, looks_ahead = false);
         if looks_ahead && let Ok((next, what)) = ops.try_recv() {
             begun = Some(Begun::begin(next, execute(&env, what)).await);
         }

@@ -61,7 +61,7 @@ pub fn move_into_stores(
     let files = list(folder)?;
     let is_unused = files.contains(&"member".into()) && files.iter().all(|file| Owner::of(file) != Owner::Identity);
     let snapshot = files.iter().find_map(|file| if let Owner::Snapshot(last) = Owner::of(file) { Some(last) } else { None });
-    let Some(last) = snapshot.filter(|_| is_unused && !mutant!(F12)) else { return Ok(()) };
+    let Some(last) = snapshot.filter(|_| is_unused && !mutant!(RestoreSkipsStores)) else { return Ok(()) };
     let header = read_snapshot(last, &mut |op| folder.execute(op), |_| Ok::<(), SnapshotFault>(()))
         .map_err(|fault| io::Error::other(format!("{}: {fault}", file_name(last))))?;
     if let Some(store) = snapshots {

@@ -64,11 +64,8 @@ impl Recovery {
 
     /// Returns whether a recovery was writing zeros over the suspect when the power failed. Then torn zeros lie behind it.
     fn was_erasing(&self, tail: &Tail) -> bool {
-        // D06 never erases, and knows nothing of it.
-        #[cfg(feature = "mutants")]
-        if self.options.bug == Some(crate::mutants::Mutant::D06) {
-            return false;
-        }
+        // `TornTailKept` never erases, and knows nothing of it.
+        mutant!(self.options, TornTailKept, return false);
         let Some((last, boot)) = self.last_frame.as_ref().zip(tail.written_by) else { return false };
         self.backups.iter().any(|backup| backup.erases(&last.place.cursor, boot))
     }
@@ -120,11 +117,10 @@ impl Recovery {
             Some(LastFrame { state: State::Damaged, .. }) | None => {}
             Some(last) => last.restore_stamps(),
         }
-        #[cfg(feature = "mutants")]
-        if self.options.bug == Some(crate::mutants::Mutant::D19) {
+        mutant!(self.options, RecoveryOnlySyncs, {
             let ops = self.changes();
             return Ok(self.repair(ops));
-        }
+        });
         let ops = match &self.last_frame {
             Some(last) => self.renew_end(last),
             None => self.renew_segment(),
@@ -255,10 +251,7 @@ impl Recovery {
     /// Overwrites everything between the log's end and `end`. The file is not truncated, because that would release
     /// reserved space.
     fn zeros_to(&self, end: u64) -> Vec<DiskOp> {
-        #[cfg(feature = "mutants")]
-        if self.options.bug == Some(crate::mutants::Mutant::D06) {
-            return Vec::new();
-        }
+        mutant!(self.options, TornTailKept, return Vec::new());
         let from = self.reader.offset();
         zeros(&self.listed_now().file, from, end.saturating_sub(from)).collect()
     }

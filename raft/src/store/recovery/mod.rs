@@ -365,10 +365,7 @@ impl Recovery {
         }
         let first = &self.chain.current().header;
         self.replay = if self.counts { Replay::counting_before(first) } else { Replay::before(first, self.options.cache_bytes) };
-        #[cfg(feature = "mutants")]
-        {
-            self.replay.overwrites = self.options.bug == Some(crate::mutants::Mutant::D11);
-        }
+        mutant!(self.options, TruncationNotLogged, self.replay.overwrites = true);
         self.begin_segment()
     }
 
@@ -412,10 +409,7 @@ impl Recovery {
             let unread = if held.is_empty() { bytes } else { &held };
             match self.read_frame(unread) {
                 Step::Complete(frame) => self.replay(frame)?,
-                #[cfg(feature = "mutants")]
-                Step::Damaged(_) | Step::Invalid(_)
-                    if self.options.bug == Some(crate::mutants::Mutant::D13) && self.chain.is_at_end() =>
-                {
+                Step::Damaged(_) | Step::Invalid(_) if mutant!(self.options, DamageTakenForTorn) && self.chain.is_at_end() => {
                     return self.suspect(Suspect::Unfinished, &[]);
                 }
                 Step::Damaged(frame) if frame.written || !self.chain.is_at_end() => {
@@ -451,10 +445,7 @@ impl Recovery {
     }
 
     fn read_frame(&mut self, bytes: &[u8]) -> Step {
-        #[cfg(feature = "mutants")]
-        if self.options.bug == Some(crate::mutants::Mutant::D18) {
-            return self.reader.believe(bytes);
-        }
+        mutant!(self.options, PayloadsUnchecked, return self.reader.believe(bytes));
         if self.counts || self.is_far { self.reader.check(bytes) } else { self.reader.next(bytes) }
     }
 

@@ -126,8 +126,8 @@ impl Log {
     }
 
     #[cfg(feature = "mutants")]
-    pub(super) fn with_bug(mut self, bug: Option<crate::mutants::Mutant>) -> Self {
-        self.writer.forgets_truncations = bug == Some(crate::mutants::Mutant::D11);
+    pub(super) fn forgetting_truncations(mut self) -> Self {
+        self.writer.forgets_truncations = true;
         self
     }
 
@@ -204,8 +204,11 @@ impl Log {
         #[cfg(feature = "mutants")]
         let has_hard_state = self.queue[..count].iter().any(|(_, item)| matches!(item, Item::Persist(Persist::HardState(_))));
         let write = self.write_batch(count);
-        #[cfg(feature = "mutants")]
-        let write = crate::store::mutants::write(write, options, has_hard_state, self.cursor.offset);
+        mutant!(
+            options,
+            EntriesNotSynced | LastFrameNotSynced,
+            write = crate::store::mutants::write(write, options, has_hard_state, self.cursor.offset)
+        );
         Some(write)
     }
 
@@ -301,8 +304,7 @@ impl Log {
             return None;
         }
         let Written { io, hard_state, purged, last } = self.written;
-        #[cfg(feature = "mutants")]
-        let hard_state = crate::store::mutants::recorded(hard_state, options);
+        mutant!(options, SegmentForgetsVote, hard_state = HardState { vote: None, ..hard_state });
         let room = 2 * SECTOR + frame_bytes;
         let header = FileHeader {
             identity: options.identity,
@@ -318,8 +320,7 @@ impl Log {
         let file = header.segment.file_name();
         let mut ops = segments::make(&header, &file);
         ops.push_back(DiskOp::WriteSync { file: self.file.clone(), offset: self.cursor.offset, bytes: seal });
-        #[cfg(feature = "mutants")]
-        let ops = crate::store::mutants::make(ops, options);
+        mutant!(options, SegmentNamedEarly | FolderNotSynced, ops = crate::store::mutants::make(ops, options));
         self.begin_chore(ops, Then::Rotated { header, file })
     }
 
@@ -350,12 +351,10 @@ impl Log {
         };
         match (self.task.take().expect("an operation was under way"), result) {
             (Task::Batch { .. }, Ok(())) => unreachable!("a batch that was written was taken"),
-            #[cfg(feature = "mutants")]
-            (Task::Batch { io, .. }, Err(_)) if options.bug == Some(crate::mutants::Mutant::D16) => {
+            (Task::Batch { io, .. }, Err(_)) if mutant!(options, FailedAppendIgnored) => {
                 Ok((Some(StoreEvent::Durable(io)), None))
             }
-            #[cfg(feature = "mutants")]
-            (batch @ Task::Batch { .. }, Err(_)) if options.bug == Some(crate::mutants::Mutant::D12) => {
+            (batch @ Task::Batch { .. }, Err(_)) if mutant!(options, FsyncRetried) => {
                 self.task = Some(batch);
                 Ok((None, Some(DiskOp::Sync { file: self.file.clone() })))
             }

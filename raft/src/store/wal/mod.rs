@@ -437,8 +437,7 @@ impl Wal {
 
     fn open(&mut self, open: Open) -> StoreEvent {
         let (log, recovered) = Log::new(self.boot, open);
-        #[cfg(feature = "mutants")]
-        let log = log.with_bug(self.options.bug);
+        mutant!(self.options, TruncationNotLogged, log = log.forgetting_truncations());
         self.state = WalState::Open(Box::new(log));
         StoreEvent::Recovered(recovered)
     }

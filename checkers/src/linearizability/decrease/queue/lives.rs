@@ -6,7 +6,7 @@
 
 use super::super::super::partition::Partition;
 use super::{InFlight, LATER, QueueCall, QueueCalls, Window};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 
 /// Stands for a missing operation.
 pub(super) const NONE: u32 = u32::MAX;
@@ -55,8 +55,7 @@ impl Lives {
         }
         unknown.sort_unstable();
         lives.retain(|life| {
-            (life.put.is_certain() && !(Mutant::WhatStaysNeverCame.is_active() && life.dequeue == NONE))
-                || life.taken.is_certain()
+            (life.put.is_certain() && !(mutant!(WhatStaysNeverCame) && life.dequeue == NONE)) || life.taken.is_certain()
         });
         for life in &mut lives {
             let by_any = unknown.first().filter(|_| in_flight == InFlight::ByAny && life.is_in_flight());
@@ -72,7 +71,7 @@ impl Lives {
 impl Life {
     /// Notes a dequeue; `None` if the value was certainly dequeued twice.
     fn leave(&mut self, operation: u32, window: Window) -> Option<()> {
-        if window.is_certain() && self.taken.is_certain() && !Mutant::DequeuedTwiceIsOnce.is_active() {
+        if window.is_certain() && self.taken.is_certain() && !mutant!(DequeuedTwiceIsOnce) {
             return None;
         }
         // Of two dequeues that had not returned, the one invoked first can do everything that the other can.

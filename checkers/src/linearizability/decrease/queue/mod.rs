@@ -17,7 +17,7 @@ use super::super::partition::Partition;
 use super::numbers::Numbers;
 use super::{LATER, Window};
 use crate::model::Queueing;
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use lives::Lives;
 
 /// An operation, with the number of its value.
@@ -53,7 +53,7 @@ impl QueueCalls {
             is_enqueued.resize(numbers.len(), false);
             if let QueueCall::Enqueue(value) = call
                 && std::mem::replace(&mut is_enqueued[value as usize], true)
-                && !Mutant::EnqueuedTwiceIsOnce.is_active()
+                && !mutant!(EnqueuedTwiceIsOnce)
             {
                 return None;
             }

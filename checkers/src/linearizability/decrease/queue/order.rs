@@ -10,7 +10,7 @@ use super::lives::{Life, Lives, NONE};
 use super::peel::peel;
 use super::unordered::settle;
 use super::{LATER, Window};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use crate::sort;
 
 impl Lives {
@@ -64,7 +64,7 @@ fn moments(lives: &[Life], dequeues: &[(Window, u32)]) -> Option<Vec<(u32, u32)>
     });
     let first = |(window, operation): &(Window, u32)| {
         let before = there.partition_point(|(from, _)| *from <= window.from);
-        let within = before.checked_sub(1).filter(|_| !Mutant::EmptyWithValuesInside.is_active());
+        let within = before.checked_sub(1).filter(|_| !mutant!(EmptyWithValuesInside));
         let gap = within.map_or(window.from, |last| there[last].1.max(window.from));
         (gap <= window.to).then_some((gap, *operation))
     };

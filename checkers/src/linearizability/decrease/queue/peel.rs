@@ -12,7 +12,7 @@
 
 use super::lives::{Life, NONE};
 use super::{LATER, Window};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
@@ -21,7 +21,7 @@ use std::collections::BinaryHeap;
 pub(super) fn peel(lives: &mut [Life], unknown: &[(u32, u32)]) -> Option<Vec<u32>> {
     let mut puts = Side::new(lives, |life| Some(life.put));
     let mut takes = Side::new(lives, |life| (life.dequeue != NONE).then_some(life.taken));
-    if Mutant::EnqueuesInAnyOrder.is_active() {
+    if mutant!(EnqueuesInAnyOrder) {
         puts.by_to.clear();
     }
     // The number of sides on which each value still waits.
@@ -51,7 +51,7 @@ pub(super) fn peel(lives: &mut [Life], unknown: &[(u32, u32)]) -> Option<Vec<u32
                 return None;
             }
             let life = &mut lives[value as usize];
-            let from = if Mutant::UnknownDequeueBeforeItsTime.is_active() { 0 } else { from };
+            let from = if mutant!(UnknownDequeueBeforeItsTime) { 0 } else { from };
             (life.dequeue, life.taken.from) = (operation, from.max(life.put.from));
             value
         };

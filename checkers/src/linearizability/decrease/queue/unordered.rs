@@ -8,19 +8,17 @@
 
 use super::LATER;
 use super::lives::{Life, NONE};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use crate::sort;
 
 /// Assigns dequeues of unknown outcome to values, and returns all values; `None` if a value left before it came.
 pub(super) fn settle(lives: &mut [Life], unknown: &[(u32, u32)]) -> Option<Vec<u32>> {
     let comes_late = |life: &Life| life.taken.to < life.taken.from;
-    if lives.iter().any(comes_late) && !Mutant::LeavesBeforeItCame.is_active() {
+    if lives.iter().any(comes_late) && !mutant!(LeavesBeforeItCame) {
         return None;
     }
     let mut staying: Vec<&mut Life> = lives.iter_mut().filter(|life| life.dequeue == NONE).collect();
-    sort::by_number(&mut staying, |life| {
-        u64::from(if Mutant::NewestLeavesFirst.is_active() { LATER - life.put.to } else { life.put.to })
-    });
+    sort::by_number(&mut staying, |life| u64::from(if mutant!(NewestLeavesFirst) { LATER - life.put.to } else { life.put.to }));
     for (life, (from, operation)) in staying.into_iter().zip(unknown) {
         (life.dequeue, life.taken.from) = (*operation, life.put.from.max(*from));
     }

@@ -6,7 +6,7 @@
 
 use super::super::super::partition::{Event, Partition};
 use super::{SetCall, SetCalls};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
@@ -55,7 +55,7 @@ impl Chain {
 fn fits(links: &BTreeMap<usize, (&[u32], Vec<u32>)>, seen: &[u32]) -> bool {
     let less = links.range(..=seen.len()).next_back();
     let more = links.range((Bound::Excluded(seen.len()), Bound::Unbounded)).next();
-    let more = more.filter(|_| !Mutant::ReadsThatSawMoreAreForgotten.is_active());
+    let more = more.filter(|_| !mutant!(ReadsThatSawMoreAreForgotten));
     less.is_none_or(|(_, (less, _))| is_within(less, seen)) && more.is_none_or(|(_, (more, _))| is_within(seen, more))
 }
 

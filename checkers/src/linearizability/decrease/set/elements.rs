@@ -8,7 +8,7 @@
 
 use super::super::super::partition::Partition;
 use super::{LATER, SetCall, SetCalls, Window};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 
 /// The operations on each element.
 pub(super) struct ByElement(Vec<Vec<u32>>);
@@ -82,7 +82,7 @@ impl Stay {
                     last_invocation = last_invocation.max(window.from);
                     was_seen = true;
                 }
-                SetCall::TakeOut(_) if window.is_certain() && taken_out.is_some() && !Mutant::TakenOutTwice.is_active() => {
+                SetCall::TakeOut(_) if window.is_certain() && taken_out.is_some() && !mutant!(TakenOutTwice) => {
                     return None;
                 }
                 SetCall::TakeOut(_) if window.is_certain() => taken_out = Some((*window, *operation)),
@@ -101,7 +101,7 @@ impl Stay {
         let remove =
             taken_out.or_else(|| candidates.map(|(_, window, place)| (*window, *place)).min_by_key(|(window, _)| window.from));
         let ends = remove.map_or(LATER, |(window, _)| earliest_end.max(window.from));
-        if latest_begin < add.from && !Mutant::SeenBeforeItsAdd.is_active() {
+        if latest_begin < add.from && !mutant!(SeenBeforeItsAdd) {
             return None;
         }
         // If no operation requires it to stay, it comes and goes at one moment.

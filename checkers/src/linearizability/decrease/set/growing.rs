@@ -9,7 +9,7 @@
 use super::super::super::partition::Partition;
 use super::chain::{Chain, UNSEEN};
 use super::{LATER, SetCall, SetCalls, Window};
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 
 /// The requirements of the operations on an element.
 #[derive(Debug, Clone, Copy)]
@@ -97,10 +97,8 @@ fn add_and_read(
             continue;
         }
         let (window, operation) = element.add?;
-        element.added = within(
-            window,
-            window.from.max(if Mutant::AbsenceIsForgotten.is_active() { 0 } else { element.absent_from }).max(last_read),
-        )?;
+        element.added =
+            within(window, window.from.max(if mutant!(AbsenceIsForgotten) { 0 } else { element.absent_from }).max(last_read))?;
         last_add = last_add.max(element.added);
         steps.push((element.added, *rank, Kind::Add, operation));
     }

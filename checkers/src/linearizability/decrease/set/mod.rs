@@ -13,7 +13,7 @@ use super::super::partition::{Partition, position};
 use super::numbers::Numbers;
 use super::{LATER, Window};
 use crate::model::Membership;
-use crate::mutants::Mutant;
+use crate::mutants::mutant;
 
 /// An operation, with the number of its element.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,7 +88,7 @@ pub(super) fn judge(object: &dyn Object) -> Option<Result<Vec<u32>, u32>> {
         let by_element = elements::ByElement::new(&calls);
         return decide(partition, |end| by_element.order(&calls, partition, end));
     }
-    if calls.has_removals() && !Mutant::RemovalsWithReads.is_active() {
+    if calls.has_removals() && !mutant!(RemovalsWithReads) {
         return None;
     }
     let chain = chain::Chain::new(&calls, partition);

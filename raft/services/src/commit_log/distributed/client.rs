@@ -16,7 +16,7 @@ use super::{Answer, Command, CommitLog, Consumer, Error, Position, Usage};
 use crate::commit_log::Record;
 use crate::compiled::Boxed;
 use crate::link::{Link, other_answer};
-use crate::mutants;
+use crate::mutants::mutant;
 
 /// A client of the distributed log. Clones are cheap, and share their connections.
 ///
@@ -95,7 +95,7 @@ impl<E: Env> DistributedLog<E> {
         let command = Command::Append(records.iter().map(|record| Bytes::copy_from_slice(record.as_ref())).collect());
         loop {
             match self.link.apply_if_room(command.clone()).await {
-                Err(Failure::Unknown(_)) if mutants::is_on("commit-log/unknown-append-is-repeated") => {}
+                Err(Failure::Unknown(_)) if mutant!(UnknownAppendIsRepeated) => {}
                 answer => {
                     return if let Answer::Appended(offsets) = answer?.ok_or(Error::Full)?? {
                         Ok(offsets)

@@ -15,7 +15,7 @@ use squall_raft::{Failure, LogIndex};
 
 use super::{Command, CommitLog, DistributedLog, Error};
 use crate::commit_log::Record;
-use crate::mutants;
+use crate::mutants::mutant;
 
 /// The pause after no member has answered.
 const PAUSE_NS: u64 = 10_000_000;
@@ -107,9 +107,7 @@ async fn fetch<E: Env>(log: DistributedLog<E>, from: Position, mut needs: LogInd
         match fetched {
             Ok((records, next)) if records.is_empty() => needs = next,
             Err(Error::Cluster(Failure::OutOfTime(_))) => env.sleep_until(env.now().plus_ns(PAUSE_NS)).await,
-            Err(Error::Cluster(Failure::NoMember(_))) if mutants::is_on("commit-log/consumer-outlives-its-cluster") => {
-                std::future::pending().await
-            }
+            Err(Error::Cluster(Failure::NoMember(_))) if mutant!(ConsumerOutlivesItsCluster) => std::future::pending().await,
             fetched => return fetched,
         }
     }
@@ -118,14 +116,14 @@ async fn fetch<E: Env>(log: DistributedLog<E>, from: Position, mut needs: LogInd
 /// Asks once for a page, which may be empty.
 async fn ask<E: Env>(log: &DistributedLog<E>, position: Position, needs: LogIndex) -> Fetched {
     let (Position { cluster: found, offset: from }, expected) = (position, log.cluster().cluster().0);
-    if found != expected && !mutants::is_on("commit-log/position-is-not-checked") {
+    if found != expected && !mutant!(PositionIsNotChecked) {
         return Err(Error::Restored { found, expected, restored_at: log.usage().await?.restored_at });
     }
     let done = log.cluster().read_at_least::<CommitLog>(needs, Command::Read { from, records_max: usize::MAX }).await?;
     let is_last = matches!(&done.answer, Ok(super::Answer::Records(records, all)) if from + records.len() as u64 == all.end);
     match log.page_of(from, usize::MAX, done.answer).await {
         // That member may be behind. Only a linearizable read tells whether the offset exists.
-        Err(Error::OutOfRange { range, .. }) if from > range.end && !mutants::is_on("commit-log/consumer-trusts-a-follower") => {
+        Err(Error::OutOfRange { range, .. }) if from > range.end && !mutant!(ConsumerTrustsAFollower) => {
             Ok((log.read_page(from, usize::MAX).await?.0, done.index.next()))
         }
         page => Ok((page?.0, if is_last { done.index.next() } else { done.index })),

@@ -25,8 +25,9 @@ use super::records::{PAGE_RECORDS, Records};
 use super::room::{Gate, NO_ROOM_FOR_SNAPSHOT, Room};
 use super::{Answer, Command, Error, Usage};
 use crate::commit_log::{LogError, crc32c};
+use crate::lock;
+use crate::mutants::mutant;
 use crate::peers::{STANDING, Standing};
-use crate::{lock, mutants};
 
 /// The folder of the records, within that of the member.
 pub(super) const FOLDER: &str = "records";
@@ -175,7 +176,7 @@ impl CommitLog {
             let records = &mut *lock(&self.records);
             let usage = &mut self.head.usage;
             (usage.offsets.start, usage.bytes) = (lowest, records.bytes_in(lowest..usage.offsets.end)?);
-            if mutants::is_on("commit-log/files-go-before-the-checkpoint") {
+            if mutant!(FilesGoBeforeTheCheckpoint) {
                 records.truncate(lowest)?;
             }
             if self.shared.room.is_tight() {
@@ -212,7 +213,7 @@ impl CommitLog {
         if records.has_backlog() {
             return Ok(false);
         }
-        let syncs = !mutants::is_on("commit-log/checkpoint-without-a-sync");
+        let syncs = !mutant!(CheckpointWithoutASync);
         let synced = records.log().and_then(|log| if syncs { log.sync_with_lengths() } else { Ok(()) });
         if records
             .if_room(synced.and_then(|()| generations.publish(records.generation, &stamped(&(&self.head, note)))))?

@@ -18,7 +18,7 @@ use super::room::SEGMENT_BYTES_MAX;
 use super::{CommitLog, RECORD_BYTES_MAX};
 use crate::commit_log::local::{Io, open_twice, read_folder};
 use crate::commit_log::{Log, LogError, LogOptions};
-use crate::mutants;
+use crate::mutants::mutant;
 
 /// A checkpoint is due after this part of the volume in commands, within these bounds. All other needs for room follow from that.
 const VOLUME_PART: u64 = 64;
@@ -82,7 +82,7 @@ impl CommitLog {
         if let Some((mut head, note)) = read_checkpoint(&checkpoint)? {
             let (log, offsets) = (shared.generations.log(generation)?, head.usage.offsets.clone());
             let mut records = Records::new(&shared.generations, generation).with(log, offsets.clone())?;
-            if mutants::is_on("commit-log/start-keeps-the-tail") {
+            if mutant!(StartKeepsTheTail) {
                 head.usage.offsets.end = records.end();
             } else {
                 records.log()?.cut_tail(offsets.end)?;

@@ -18,7 +18,8 @@ use super::patches::Patches;
 use super::room::Room;
 use crate::commit_log::local::Io;
 use crate::commit_log::{Damage, DamageKind, Log, LogError, Record};
-use crate::{lock, mutants};
+use crate::lock;
+use crate::mutants::mutant;
 
 /// The limits of one answer, and of one part of a snapshot. Followers compute a leader's parts by them, so they never change.
 const PAGE_BYTES: u64 = 512 << 10;
@@ -139,7 +140,7 @@ impl Records {
 
     pub fn append(&mut self, first: u64, records: Vec<Bytes>, room: &Room) -> Result<(), LogError> {
         let records = self.only_new(first, records);
-        let may_write = self.backlog.is_empty() || mutants::is_on("commit-log/append-overtakes-the-backlog");
+        let may_write = self.backlog.is_empty() || mutant!(AppendOvertakesTheBacklog);
         if !may_write || !self.write(&records, room)? {
             self.backlog_bytes += bytes_of(&records);
             self.backlog.extend(records);
@@ -343,7 +344,7 @@ impl Records {
             return Ok(false);
         }
         let log = self.log()?.identity();
-        self.patches.write(log, first + u64::from(mutants::is_on("commit-log/patch-is-misplaced")), records)?;
+        self.patches.write(log, first + u64::from(mutant!(PatchIsMisplaced)), records)?;
         self.mend_lengths(first..first + records.len() as u64);
         self.scrub(first + records.len() as u64);
         Ok(true)

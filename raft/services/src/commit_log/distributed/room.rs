@@ -25,8 +25,9 @@ use squall_raft::store::names::reserve_name;
 use super::command::is_append;
 use super::generations::{Generations, Prefixed};
 use crate::commit_log::local::Io;
+use crate::lock;
+use crate::mutants::mutant;
 use crate::peers::Budget;
-use crate::{lock, mutants};
 
 /// The longest segment that counts here. Commands wait while a full one is synced, so it is shorter than that of a local log.
 pub(super) const SEGMENT_BYTES_MAX: u64 = 16 << 20;
@@ -188,7 +189,7 @@ impl RefUnwindSafe for Gate {}
 
 impl Gate {
     fn for_append(&self, command: &[u8], fits: impl FnOnce(&Room) -> bool) -> bool {
-        let room = self.0.upgrade().filter(|_| is_append(command) || mutants::is_on("commit-log/full-disk-refuses-all"));
+        let room = self.0.upgrade().filter(|_| is_append(command) || mutant!(FullDiskRefusesAll));
         room.inspect(|room| room.expect(command.len() as u64)).is_none_or(|room| fits(&room))
     }
 }

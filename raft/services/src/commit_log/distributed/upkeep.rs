@@ -13,8 +13,9 @@ use squall_raft::{ClusterClient, Consistency, Failure, NodeId, Raft};
 
 use super::machine::REMEDY;
 use super::{Answer, Command, CommitLog};
+use crate::lock;
+use crate::mutants::mutant;
 use crate::peers::Peers;
-use crate::{lock, mutants};
 
 /// The time between two rounds.
 const ROUND_NS: u64 = 200_000_000;
@@ -125,7 +126,7 @@ impl<E: Env> Upkeep<E> {
     async fn repair(&mut self, damage: Vec<(Range<u64>, String)>) -> Result<bool, Failure> {
         let (id, mut has_repaired) = (self.raft.id(), false);
         let mut trouble = None;
-        for (offsets, why) in damage.iter().filter(|_| !mutants::is_on("commit-log/damage-stays")) {
+        for (offsets, why) in damage.iter().filter(|_| !mutant!(DamageStays)) {
             let (start, count) = (offsets.start, usize::try_from(offsets.end - offsets.start).unwrap_or(usize::MAX));
             let Some(records) = read_from(self.peers.reachable(), start, count).await else {
                 let end = offsets.end;

@@ -12,7 +12,7 @@ use super::state::State;
 use super::walk::{CHUNK_BYTES, SPACING_BYTES, Walk};
 use super::{Log, LogError};
 use crate::commit_log::{decode, encode};
-use crate::mutants;
+use crate::mutants::mutant;
 
 const MAGIC: &[u8; 8] = b"SQUALLEN";
 
@@ -94,7 +94,7 @@ impl<D: Disk> Log<D> {
     ///
     /// Lengths that are lost too count as equal. This member may then count other bytes than the others, but a halt would be for ever.
     pub(super) fn point_by_lengths(&mut self, segment: Segment, is_met: impl Fn(&Point) -> bool) -> Option<Point> {
-        self.lengths.as_ref().filter(|_| !mutants::is_on("commit-log/cut-needs-whole-records"))?;
+        self.lengths.as_ref().filter(|_| !mutant!(CutNeedsWholeRecords))?;
         let mut at = Point { position: segment.end.position, ..segment.start };
         let mut known = self.lengths_of(segment).into_iter();
         (1..=count(segment) as u64).rev().find_map(|left| {

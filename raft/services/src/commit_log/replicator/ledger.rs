@@ -18,7 +18,7 @@ use squall_raft::server::files::Disk;
 use super::ReplicatorError;
 use crate::commit_log::local::Tag;
 use crate::commit_log::{Log, LogError, Record, decode, encode};
-use crate::mutants;
+use crate::mutants::mutant;
 
 /// The note is written again after so many bytes of records were appended or received. A start reads at most as many.
 const NOTE_AFTER_BYTES: usize = 16 << 20;
@@ -115,7 +115,7 @@ impl Ledger {
             )));
         }
         let mut from = noted.max(log.lowest());
-        while from < log.next() && !mutants::is_on("commit-log/replicator-forgets-its-tail") {
+        while from < log.next() && !mutant!(ReplicatorForgetsItsTail) {
             from = match log.read_batch(from, BATCH_RECORDS, BATCH_BYTES) {
                 Err(LogError::Damaged(damage)) if log.options().accepts_damage => damage.records.end.max(from + 1),
                 records => {

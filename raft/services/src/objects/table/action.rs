@@ -7,7 +7,7 @@ use squall_raft::value_encoding::encode_checked;
 
 use super::layout::{entry_key, id_of, index_prefix, join, object_key, split};
 use super::{Object, fields, versioned};
-use crate::mutants;
+use crate::mutants::mutant;
 use crate::objects::error::Error;
 use crate::objects::item::{Item, Revision};
 use crate::objects::keys::Keys;
@@ -104,7 +104,7 @@ impl Action {
             (_, Some(item)) => split(&item.value).map_err(|why| self.misfit(why))?,
         };
         let Some(object) = &self.object else { return Ok((list, Op::Delete(Keys::One(key)))) };
-        let merged = (self.with_unknown)(stored, object).filter(|_| !mutants::is_on("objects/update-drops-unknown-fields"));
+        let merged = (self.with_unknown)(stored, object).filter(|_| !mutant!(UpdateDropsUnknownFields));
         let value = join(&self.list, merged.as_ref().unwrap_or(object)).map_err(|why| self.misfit(why))?;
         Ok((list, Op::Put { key, value, lease: None }))
     }

@@ -11,7 +11,7 @@ use squall_raft::server::env::Env;
 use super::Object;
 use super::action::{Action, Claim, Expects};
 use super::layout::{entry_key, id_of, prefix_of};
-use crate::mutants;
+use crate::mutants::mutant;
 use crate::objects::error::Error;
 use crate::objects::item::{Item, Revision};
 use crate::objects::keys::Keys;
@@ -131,14 +131,14 @@ impl Write {
         let (items, revision) = store.get_all(&keys, None).await?;
         let present = Items::from_iter(items.into_iter().map(|item| (item.key.clone(), item)));
         let (mut txn, new) = self.transaction(&present)?;
-        if !mutants::is_on("objects/unique-value-has-no-condition") {
+        if !mutant!(UniqueValueHasNoCondition) {
             let unchanged = |key| Condition::new(Keys::prefix(key), Relation::Less, Target::Modified(revision.next()));
             txn.when.extend(new.keys().map(unchanged));
         }
-        if !mutants::is_on("objects/commit-ignores-its-condition") {
+        if !mutant!(CommitIgnoresItsCondition) {
             txn.when.extend(self.when.iter().cloned());
         }
-        if self.rivals == Rivals::All && !mutants::is_on("objects/unique-index-omits-older-objects") {
+        if self.rivals == Rivals::All && !mutant!(UniqueIndexOmitsOlderObjects) {
             let indexes = BTreeMap::from_iter(new.values().map(|(action, claim)| ((action.table, claim.index), *action)));
             for ((table, index), action) in indexes {
                 for item in store.unindexed(table, index, revision).await?.iter().filter(|item| !present.contains_key(&item.key))
@@ -161,14 +161,14 @@ impl Write {
         for action in &self.actions {
             let item = present.get(&action.key);
             let (list, op) = action.replace(item)?;
-            if !mutants::is_on("objects/commit-overwrites-a-change") {
+            if !mutant!(CommitOverwritesAChange) {
                 txn.when.push(Condition::modified(&action.key, item.map_or(Revision(0), |item| item.modified)));
             }
             txn.then.push(op);
             before.extend(list.into_iter().filter(is_entry).map(|key| (key, &action.id)));
             afterwards.extend(action.list.iter().filter(|key| is_entry(key)).map(|key| (key, &action.id)));
         }
-        if !mutants::is_on("objects/update-keeps-old-entries") {
+        if !mutant!(UpdateKeepsOldEntries) {
             txn.then.extend(before.keys().filter(|key| !afterwards.contains_key(key)).map(Op::delete));
         }
         txn.then.extend(afterwards.iter().filter(|(key, id)| before.get(**key) != Some(id)).map(|(key, id)| Op::put(key, id)));

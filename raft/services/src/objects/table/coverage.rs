@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 
 use super::layout::{lacks, prefix_of, split};
-use crate::mutants;
+use crate::mutants::mutant;
 use crate::objects::error::Error;
 use crate::objects::item::{Item, Revision};
 use crate::objects::keys::{Keys, copy};
@@ -44,7 +44,7 @@ impl Objects {
         self.history.keeps(revision)?;
         let was_lacking = |key: &&Bytes| self.history.get_at(key, revision).is_some_and(|item| lacks(&item.value, index));
         let changed = self.history.chunks.from((revision.next(), 0)).map(|version| &version.0.key);
-        let changed = changed.filter(|key| keys.contains(key) && !mutants::is_on("objects/view-trusts-a-later-index"));
+        let changed = changed.filter(|key| keys.contains(key) && !mutant!(ViewTrustsALaterIndex));
         let mut found = BTreeSet::from_iter(changed.filter(was_lacking));
         let groups = prefix_of(keys.first()).and_then(|table| self.coverage.0.get(table)).into_iter().flatten();
         for (_, lacking) in groups.filter(|(indexes, _)| !indexes.contains(index)) {

@@ -35,7 +35,7 @@ use super::store::Store;
 use super::txn::{Op, Outcome, Range, Txn};
 use super::watch::Watch;
 use crate::link::other_answer;
-use crate::mutants;
+use crate::mutants::mutant;
 
 /// The ranges that one request reads. Even the longest ones fit into a transaction.
 const READS_MAX: usize = 110;
@@ -196,7 +196,7 @@ impl<T: Object, E: Env> Table<T, E> {
         let (mut items, revision) = self.0.get_all(&keys, Some(entries.revision)).await?;
         for item in self.0.unindexed(T::TABLE, index, revision).await? {
             let has_value = values_in(index, &versioned::<T>(&item)?.object).iter().any(|own| own == value);
-            items.extend((has_value && !mutants::is_on("objects/find-omits-older-objects")).then_some(item));
+            items.extend((has_value && !mutant!(FindOmitsOlderObjects)).then_some(item));
         }
         items.sort_by(|one, other| one.key.cmp(&other.key));
         items.iter().map(versioned).collect()

@@ -12,6 +12,8 @@ use squall_raft::server::env::Env;
 use super::coverage::KEYS_MAX;
 use super::layout::{index_prefix, lacks, object_key};
 use crate::link::other_answer;
+use crate::lock;
+use crate::mutants::mutant;
 use crate::objects::error::Error;
 use crate::objects::item::{Item, Revision};
 use crate::objects::keys::Keys;
@@ -19,7 +21,6 @@ use crate::objects::machine::{Answer, Command};
 use crate::objects::pages::{Page, Want};
 use crate::objects::store::Store;
 use crate::objects::txn::Range;
-use crate::{lock, mutants};
 
 /// A revision at which an index lacked nothing, by the prefix of that index. The events since then save the next scan.
 pub(in crate::objects) type Scans = Mutex<BTreeMap<Bytes, Revision>>;
@@ -64,7 +65,6 @@ impl<E: Env> Store<E> {
         let Answer::Pages(pages) = self.read(Command::Pull(vec![want])).await? else { return Err(other_answer()) };
         let [Ok(Page { events, next, .. })] = &pages[..] else { return Ok(false) };
         let mut items = events.iter().flat_map(|event| event.previous.iter().chain([&event.item]));
-        Ok(next.0 > whole.max(revision) && !items.any(|item| lacks(&item.value, index))
-            || mutants::is_on("objects/one-scan-is-trusted"))
+        Ok(next.0 > whole.max(revision) && !items.any(|item| lacks(&item.value, index)) || mutant!(OneScanIsTrusted))
     }
 }

@@ -52,7 +52,7 @@ pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T, prefix: Vec<u8>
 
 /// Like [`encode`], but the value has always been decoded. At most one encoding and one copy exist at a time.
 pub(super) fn encode_checked<T: Serialize + DeserializeOwned>(value: &T, prefix: Vec<u8>) -> Result<Vec<u8>, String> {
-    if mutant!(U01) {
+    if mutant!(UndecodableSnapshotKept) {
         return encode(value, prefix.clone()).or_else(|_| encode_as(Format::First, value, prefix));
     }
     encode_doubting(value, prefix, Doubt::MayFail)
@@ -126,7 +126,7 @@ fn encode_doubting<T: Serialize + DeserializeOwned>(value: &T, prefix: Vec<u8>, 
 /// Tries styles until the best one was the last. `trial` writes the value, decodes it and describes the copy.
 fn choose(original: Summary, trial: &mut dyn FnMut(Style) -> Result<Summary, String>) -> Result<(), String> {
     let first = trial(Style::First).ok();
-    if first == Some(original) || mutant!(U02) && first.is_some() {
+    if first == Some(original) || mutant!(NestedOptionLost) && first.is_some() {
         return Ok(());
     }
     let is_whole = |copy: &Summary| copy.fragile == original.fragile;

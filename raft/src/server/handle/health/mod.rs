@@ -35,7 +35,7 @@ pub(super) async fn watch<E: Env>(inner: &Inner<E>) {
     #[cfg(feature = "metrics")]
     let mut figures = super::metrics::Figures::default();
     loop {
-        note(inner, ProblemKind::Certificate, inner.env.certificate_problem().await.filter(|_| !mutant!(P07)));
+        note(inner, ProblemKind::Certificate, inner.env.certificate_problem().await.filter(|_| !mutant!(ExpiryUnreported)));
         let snapshots = inner.running().map(|shared| shared.snapshots_under_way()).ok();
         let status = inner.status();
         if rounds.next() == Some(0) {
@@ -95,6 +95,6 @@ impl Lags {
                 ));
             }
         }
-        (!lines.is_empty() && !mutant!(P05)).then(|| lines.join("; "))
+        (!lines.is_empty() && !mutant!(LagUnreported)).then(|| lines.join("; "))
     }
 }

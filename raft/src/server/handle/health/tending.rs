@@ -34,7 +34,7 @@ async fn until_it_returns<E: Env>(raft: &Untyped<E>) {
     let mut began = env.now();
     let mut ended = run(raft).await;
     while let Err(panic) = ended
-        && !mutant!(P01)
+        && !mutant!(PanicEndsTend)
     {
         let proof_ns = env.now().0.saturating_sub(began.0).saturating_add(PROOF_NS).min(PAUSE_MAX_NS);
         let words = panic.to_string().replace('\n', " ");

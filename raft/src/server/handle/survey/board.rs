@@ -140,7 +140,7 @@ impl Board {
     /// Returns whether a snapshot may be written, given its format or the reason why it has none. Keeps the reason of a refusal.
     pub(in crate::server::handle) fn allow_snapshot(&self, format: Result<Format, &String>) -> bool {
         let refusal = match format {
-            Ok(format) if self.allows(Level { format, ..self.own }) || mutant!(U05) => None,
+            Ok(format) if self.allows(Level { format, ..self.own }) || mutant!(NewSnapshotsTooEarly) => None,
             Ok(_) => Some(WAITING.to_owned()),
             Err(why) => Some(format!("the state cannot be encoded and decoded again ({why}); correct its type")),
         };
@@ -201,7 +201,7 @@ impl Gate for Board {
     fn for_command(&self, command: &[u8]) -> Passage {
         let has_name = command.starts_with(&self.name_tag());
         let Some(needed) = (self.level_of)(command).filter(|_| has_name) else { return Passage::Unreadable };
-        if self.used().covers(needed) || mutant!(U04) {
+        if self.used().covers(needed) || mutant!(NewCommandsTooEarly) {
             return Passage::Open;
         }
         if lock(&self.facts).doubts > 0 {
@@ -212,7 +212,11 @@ impl Gate for Board {
     }
 
     fn for_snapshot(&self) -> Passage {
-        if self.allows(Level::new(self.own.version, false)) || mutant!(U05) { Passage::Open } else { Passage::TooNew }
+        if self.allows(Level::new(self.own.version, false)) || mutant!(NewSnapshotsTooEarly) {
+            Passage::Open
+        } else {
+            Passage::TooNew
+        }
     }
 
     fn snapshot_taken(&self) {
@@ -245,7 +249,7 @@ impl Gate for Board {
     }
 
     fn no_answer(&self, why: &str) -> Option<Bytes> {
-        (!mutant!(C06)).then(|| no_answer(why))
+        (!mutant!(PanickedQueryUnanswered)).then(|| no_answer(why))
     }
 
     fn for_older_client(&self, answer: &mut Bytes) {

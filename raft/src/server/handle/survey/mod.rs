@@ -121,7 +121,7 @@ impl<E: Env> Survey<E> {
             let problem = obstacles(wanted, &told, &inner.address).filter(|_| !board.level().covers(wanted)).map(|obstacles| {
                 format!("an upgrade is not finished, so newer commands are refused and newer snapshots wait: {obstacles}")
             });
-            self.note(ProblemKind::Upgrade, problem.filter(|_| !mutant!(P08)));
+            self.note(ProblemKind::Upgrade, problem.filter(|_| !mutant!(UpgradeUnreported)));
             *lock(&self.heard) = heard;
             inner.pause(HURRIED_NS).await;
             crate::server::within(&inner.env, ROUND_NS - HURRIED_NS, board.hurry.notified()).await;

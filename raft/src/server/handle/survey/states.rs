@@ -71,7 +71,7 @@ impl Findings {
                 self.problem = Some(describe(at, groups.into_values().collect(), members));
             }
         }
-        self.problem.take_if(|_| self.differing.is_empty() && !mutant!(P04));
+        self.problem.take_if(|_| self.differing.is_empty() && !mutant!(DivergenceAlarmStays));
     }
 
     pub fn differing(&self) -> BTreeMap<NodeId, LogIndex> {

@@ -271,7 +271,7 @@ impl<M: Machine> StateMachine for Typed<M> {
             self.sample(due, LogIndex(at.index.0 - 1));
         }
         self.unchanged_since.set(Some(at.index));
-        let at = at.with_version(if mutant!(U03) { M::VERSION } else { level.version });
+        let at = at.with_version(if mutant!(OldCommandNewEffect) { M::VERSION } else { level.version });
         let answer = self.state.get_mut().map(|state| answer::<M>(&state.apply(command, &at))).unwrap_or_default();
         let [a, b, c, d, ..] = self.digest.to_le_bytes();
         self.digest = self.digest << 32 | u64::from(crc32c_append(u32::from_le_bytes([a, b, c, d]), &answer));
@@ -396,7 +396,7 @@ impl<M: Machine> Surveyed for Typed<M> {
                 // Members may cut equal states into different pieces.
                 return Box::new(|| on_drop_stack(|| fingerprint(&merged(pieces)?)));
             }
-            let whole = if mutant!(P03) { Ok(self.digest) } else { fingerprint(state) };
+            let whole = if mutant!(AnswersCompared) { Ok(self.digest) } else { fingerprint(state) };
             Box::new(|| whole)
         });
     }

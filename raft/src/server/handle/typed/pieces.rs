@@ -60,7 +60,7 @@ impl<M: Machine> Pieces<M> {
             let spare = Some(std::mem::take(&mut *lock(&self.spare))).filter(|spare| !spare.is_empty());
             let state = merged(spare.ok_or("`Machine::merge` has panicked")?)?;
             let Some((whole, earned)) = self.expected else { return Ok(()) };
-            let is_same = fingerprint(&state)? == whole || mutant!(U07);
+            let is_same = fingerprint(&state)? == whole || mutant!(SnapshotLosesField);
             *lock(&self.trust) = if is_same { earned } else { Trust::Lost };
             if is_same {
                 return Ok(());
