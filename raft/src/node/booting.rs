@@ -12,16 +12,17 @@ use super::restore::{Restore, Restored};
 use super::snapshots::Snapshots;
 use super::unreadable::Unreadable;
 use super::waiting::Waiting;
-use super::{EffectSink, Node, NodeConfig, NodePhase, Running, UnderWay, Work, arriving, persisted};
+use super::{EffectSink, HaltReason, Node, NodeConfig, NodePhase, Running, UnderWay, Work, arriving, persisted};
 use crate::applier::{Applier, StateMachine};
 use crate::core::{self, Core};
 use crate::entry::Payload;
 use crate::limit::Bound;
 use crate::log_view::{LogView, View};
 use crate::observation::Observation;
-use crate::process::{Boot, DiskError, DiskReply, Effect, Effects, OpId};
+use crate::process::{Boot, DiskError, DiskReply, Effects, OpId};
 use crate::store::rereads::{BadRead, Condition, Rereads};
-use crate::store::{Output, Recovered, StoreError, wal::Wal};
+use crate::store::wal::Wal;
+use crate::store::{Output, Recovered, StoreError};
 use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 
 /// The snapshots that a boot could not restore, the newest first.
@@ -110,8 +111,7 @@ impl<S: StateMachine> Node<S> {
         let persisted = persisted::restore(&self.config, &recovered.log);
         if self.config.machine.failure().is_some() {
             // A fresh database would take the place of one that may be whole.
-            self.phase = NodePhase::Halted(None);
-            return out.push(Effect::Halt { reason: "the state machine cannot go on" });
+            return self.halt(HaltReason::Machine, None, out);
         }
         if let Some(restored) = persisted.filter(|(header, _)| !persisted::is_outdated(&self.config, header, &recovered)) {
             return self.start_running(now, recovered, &[], Some(restored), out);
@@ -162,14 +162,13 @@ impl<S: StateMachine> Node<S> {
             Condition::Damaged => None,
         });
         let reason = if error.is_some() {
-            "the head of the log was purged, and its snapshot cannot be read now"
+            HaltReason::SnapshotUnreadable
         } else if self.config.machine.has_light_snapshots() {
-            "the head of the log was purged, and the state machine's own files are lost, damaged or older, or lack room"
+            HaltReason::DatabaseLost
         } else {
-            "the head of the log was purged, and no whole snapshot covers it"
+            HaltReason::SnapshotMissing
         };
-        self.phase = NodePhase::Halted(error);
-        out.push(Effect::Halt { reason });
+        self.halt(reason, error, out);
     }
 
     fn start_running(

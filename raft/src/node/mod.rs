@@ -15,6 +15,7 @@ mod compaction;
 mod draft;
 #[cfg(feature = "driver")]
 mod folder;
+mod halt;
 mod identity;
 mod intake;
 mod kept;
@@ -43,28 +44,12 @@ mod witness;
 
 use bytes::Bytes;
 
-use crate::applier::{Applier, StateMachine};
-use crate::config::Config;
-use crate::core;
-#[doc(inline)]
-pub use crate::core::Core;
-use crate::limit::Bound;
-#[doc(inline)]
-pub use crate::log_view::{LogView, View};
-use crate::message::Message;
-use crate::observation::Observation;
-use crate::process::{Boot, DiskError, DiskOp, DiskReply, Effect, Effects, Input, OpId, Process, RequestId};
-use crate::store::wal::Wal;
-use crate::store::{self, Options, StoreEvent};
-#[doc(inline)]
-pub use crate::store::{Fault, StoreError};
-use crate::types::{IoId, LocalTime, LogId, LogIndex, NodeId};
-
 use self::applying::{Applied, Pace, Seat};
 pub use self::applying::{Job, duration_ns};
 #[doc(hidden)]
 pub use self::audit::Backlog;
 use self::booting::Booting;
+pub(crate) use self::halt::HaltReason;
 #[doc(hidden)]
 pub use self::identity::remembered;
 use self::identity::{Digests, Identity, Opening};
@@ -82,6 +67,22 @@ use self::unreadable::Unreadable;
 use self::waiting::Waiting;
 #[cfg(feature = "driver")]
 pub(crate) use self::{folder::Needed, identity::is_identity_record};
+use crate::applier::{Applier, StateMachine};
+use crate::config::Config;
+use crate::core;
+#[doc(inline)]
+pub use crate::core::Core;
+use crate::limit::Bound;
+#[doc(inline)]
+pub use crate::log_view::{LogView, View};
+use crate::message::Message;
+use crate::observation::Observation;
+use crate::process::{Boot, DiskError, DiskOp, DiskReply, Effect, Effects, Input, OpId, Process, RequestId};
+use crate::store::wal::Wal;
+use crate::store::{self, Options, StoreEvent};
+#[doc(inline)]
+pub use crate::store::{Fault, StoreError};
+use crate::types::{IoId, LocalTime, LogId, LogIndex, NodeId};
 
 /// The settings of a node and its empty state machine.
 #[derive(Clone, Debug)]
@@ -113,6 +114,7 @@ pub struct Node<S: StateMachine> {
     identity: Option<Box<Identity>>,
     #[cfg_attr(not(feature = "driver"), expect(dead_code, reason = "only a driver describes a halt"))]
     pub(crate) failed_writes: FailedWrites,
+    pub(crate) halt_reason: Option<HaltReason>,
 }
 
 /// The writes that were not durable when the log failed.
@@ -179,6 +181,7 @@ impl<S: StateMachine> Process for Node<S> {
             lacking: Lacking::default(),
             identity: None,
             failed_writes: FailedWrites::default(),
+            halt_reason: None,
         }
     }
 
@@ -363,8 +366,8 @@ impl<S: StateMachine> Node<S> {
                 if let NodePhase::Running(running) = &mut self.phase {
                     running.give_up_what_was_passed_on(out);
                 }
-                out.push(Effect::Halt { reason: self.store.stop().map_or(error.reason(), |stop| stop.reason) });
-                self.phase = NodePhase::Halted(Some(Box::new(error)));
+                let text = self.store.stop().map_or(error.reason(), |stop| stop.reason);
+                self.halt(HaltReason::Log(text), Some(Box::new(error)), out);
             }
         }
     }

@@ -8,13 +8,13 @@ use bytes::Bytes;
 
 use super::applying::header;
 use super::sending::Wanted;
-use super::{EffectSink, Node, NodePhase, Running};
+use super::{EffectSink, HaltReason, Node, NodePhase, Running};
 use crate::applier::snapshot::parts_for_witness;
 use crate::applier::{Applier, StateMachine};
 use crate::config::Config;
 use crate::core::{self, Core, SnapshotInput};
 use crate::message::SnapshotPart;
-use crate::process::{Effect, Effects};
+use crate::process::Effects;
 use crate::store::snapshot::put_record;
 use crate::types::{LocalTime, LogId, NodeId};
 
@@ -41,10 +41,7 @@ impl<S: StateMachine> Node<S> {
                 *applier = Applier::of_witness(self.config.machine.fresh(), &self.config.raft.limits, applier.applied(), now);
             }
             Some(witness) if members.contains(me.node) && now > witness => {
-                out.push(Effect::Halt {
-                    reason: "a witness joins with a state machine, and needs an empty folder and its new incarnation",
-                });
-                self.phase = NodePhase::Halted(None);
+                self.halt(HaltReason::WitnessNeedsState, None, out);
             }
             _ => {}
         }

@@ -80,6 +80,8 @@ use self::peers::diagnosis::Diagnosis;
 use self::peers::roster::Roster;
 use self::requests::status::Profile;
 use self::shared_node::disk::run_disk;
+#[doc(hidden)]
+pub use self::shared_node::halted::TooNew;
 pub use self::shared_node::halted::{HaltCause, Halted};
 use self::shared_node::{Parts, SharedNode};
 use self::stats::Stats;

@@ -13,9 +13,8 @@ use super::report::Reply;
 use super::{Cx, Handles, errands};
 use crate::fault_model::outages::Outages;
 use crate::run::clients::Client;
-use crate::run::faults::actions::Action;
 use crate::scenario::Mark;
-use crate::system::{Hooks, Notice, Proposal, Standing};
+use crate::system::{ArenaAction, Hooks, Notice, Proposal, Standing, SystemAction};
 use crate::systems::squall::operator::rot;
 
 #[derive(Clone)]
@@ -42,13 +41,13 @@ impl Hooks<Handles> for HandleHooks {
         match notice {
             Notice::Acted if self.is_outage_due(cx.judge, cx.now_ns()) => self.judge_outage(cx),
             Notice::FaultBegins(what, nodes) => self.outages.fault_began(what, nodes),
-            Notice::FaultActs(Action::Order { fault, to, order }) => errands::give(cx, *fault, *to, order),
+            Notice::Inject(SystemAction::AdminRequest { fault, to, order }) => errands::give(cx, fault, to, order),
             Notice::Starts(node) => {
                 let annex = cx.with_disk(node, |disk| disk.annex.mount()).unwrap_or_default();
                 cx.reconfigure(node, |config| config.annex = annex);
             }
-            Notice::FaultActs(&Action::Reset { one, other }) => self.directory.reset(NodeId(one), NodeId(other)),
-            Notice::FaultActs(action) => rot::inflict(self, cx, action),
+            Notice::ArenaActs(ArenaAction::Reset(one, other)) => self.directory.reset(NodeId(one), NodeId(other)),
+            Notice::Inject(SystemAction::Rot(rot)) => rot::inflict(self, cx, rot),
             Notice::Answered(_, Reply::Errand(errand, result)) => {
                 cx.tried(errand.fault, result.is_ok());
                 cx.judge.sight.marks.hit_if(result.is_err(), Mark::OrderRefused);

@@ -104,7 +104,7 @@ impl Local {
     async fn serve(self: Rc<Self>) {
         let member = match self.start().await {
             Ok(member) => self.member.get_or_init(|| member),
-            Err(error) => return self.exit(Exit::NotStarted(Arc::new(error))),
+            Err(error) => return self.exit(Exit::NotStarted(Arc::new(error), self.env.join_failure())),
         };
         self.early.take();
         self.report(Report::Serves);

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use squall_raft::membership::Configuration;
 use squall_raft::observation::Observation;
 use squall_raft::process::{HashEncode, Sink};
+use squall_raft::server::Halted;
 use squall_raft::server::cluster::Failure;
+use squall_raft::server::env::JoinFailure;
 use squall_raft::server::handle::BuildError;
 use squall_raft::types::{ClusterId, NodeId};
 
@@ -33,8 +35,25 @@ pub enum Reply {
 /// The reason why a program exits.
 #[derive(Clone, Debug)]
 pub enum Exit {
-    NotStarted(Arc<BuildError>),
+    NotStarted(Arc<BuildError>, Option<JoinFailure>),
     Ended(Failure),
+}
+
+impl Exit {
+    /// The halt of the member, during its start or later.
+    pub(crate) fn halted(&self) -> Option<&Halted> {
+        match self {
+            Self::Ended(Failure::Halted(halted)) => Some(halted),
+            Self::NotStarted(error, _) => {
+                if let BuildError::Halted(halted) = &**error {
+                    Some(halted)
+                } else {
+                    None
+                }
+            }
+            Self::Ended(_) => None,
+        }
+    }
 }
 
 /// A program's report about itself.
@@ -102,7 +121,7 @@ impl fmt::Display for Reply {
 impl fmt::Display for Exit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NotStarted(error) => write!(f, "its start fails: {error}"),
+            Self::NotStarted(error, _) => write!(f, "its start fails: {error}"),
             Self::Ended(failure) => write!(f, "its member has ended: {failure}"),
         }
     }

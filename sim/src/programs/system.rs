@@ -12,7 +12,6 @@ use squall_core::disk::Disk;
 use squall_core::network::LinkWeather;
 use squall_core::run::account::{Account, NO_ANSWER};
 use squall_core::run::clients::{ClientContext, Totals};
-use squall_core::run::faults::actions::Action;
 use squall_core::run::record::course::Called;
 use squall_core::run::settings::{self, SettingsError};
 use squall_core::system::{
@@ -32,6 +31,7 @@ use super::{ANSWERS, IDLE_CLIENT, Options, SIGNS_OF_PROGRESS, SMOKE};
 use crate::How;
 use crate::plan::{Ends, Operation, Plan};
 use crate::scenario::{Expect, Nanos, What};
+use crate::system::{ArenaAction, FIRST_ALARM, SystemAction};
 
 /// The least time for progress after the healing, whatever a scenario allows the engine.
 const SETTLE_NS_MIN: u64 = Nanos::ms(30_000).0;
@@ -46,7 +46,7 @@ const TALKING_NS: u64 = SETTLE_NS_MIN / 2;
 const CLIENT_DELAY_NS: u64 = Nanos::ms(100).0;
 
 /// The kind of alarm that starts a client.
-const START_CLIENT: u8 = 11;
+const START_CLIENT: u8 = FIRST_ALARM;
 
 /// The checked options.
 pub(super) struct Spec {
@@ -228,21 +228,28 @@ impl Operator {
         cx.request(NodeId(nodes + 1), Order::Start(number, self.programs.spec.client(number).fill(seat)));
     }
 
-    fn carry_out(&mut self, cx: &mut Context<'_, Programs>, action: &Action) {
-        match *action {
-            Action::Kill(node) => {
+    /// Connections live in the simulated kernels, so the arena cannot end them.
+    fn end_connections(cx: &mut Context<'_, Programs>, action: ArenaAction) {
+        match action {
+            ArenaAction::Kill(node) => {
                 let farewells = cx.with_process(NodeId(node), Machine::farewells).unwrap_or_default();
                 farewells.into_iter().for_each(|(to, segment)| cx.send_for(NodeId(node), to, segment));
             }
-            Action::Reset { one, other } => {
+            ArenaAction::Reset(one, other) => {
                 [(one, other), (other, one)].into_iter().for_each(|(at, with)| cx.request(NodeId(at), Order::Reset(with)))
             }
-            Action::ClockJump { node, by_ns } => {
+            ArenaAction::PowerLoss(_) | ArenaAction::Other => {}
+        }
+    }
+
+    fn inject(&mut self, cx: &mut Context<'_, Programs>, action: SystemAction<'_>) {
+        match action {
+            SystemAction::WallClockJump { node, by_ns } => {
                 let by_ns = by_ns.cast_signed() * if mix(cx.plan.seed, node, by_ns, 0, 1).is_multiple_of(2) { 1 } else { -1 };
                 self.jumps_ns.entry(node).and_modify(|sum| *sum += by_ns);
                 cx.request(NodeId(node), Order::StepClock(by_ns));
             }
-            Action::Life { fault, ref nodes, begins: true }
+            SystemAction::Deployment { fault, nodes, begins: true }
                 if matches!(cx.plan.faults[fault as usize].what, What::Restart(_)) =>
             {
                 nodes.iter().for_each(|node| cx.request(NodeId(*node), Order::Stop));
@@ -316,7 +323,8 @@ impl Hooks<Programs> for Operator {
             Notice::Began => (1..=self.clients).for_each(|number| cx.wake(CLIENT_DELAY_NS, START_CLIENT, number.into())),
             Notice::Alarm(_, number) => self.start_client(cx, number.to_le_bytes()[0]),
             Notice::Starts(node) if cx.is_down(node) => self.prepare_server(cx, node),
-            Notice::FaultActs(action) => self.carry_out(cx, action),
+            Notice::ArenaActs(action) => Self::end_connections(cx, action),
+            Notice::Inject(action) => self.inject(cx, action),
             Notice::Heals => self.healed_ns = cx.now_ns(),
             Notice::Stepped => {
                 std::mem::take(&mut cx.judge.refusals).into_iter().for_each(|(from, to, reset)| cx.send_for(from, to, reset));

@@ -326,7 +326,7 @@ fn counts_on_a_stranger(run: &mut Run<Handles>) {
 }
 
 fn gives_its_join_up(run: &mut Run<Handles>) {
-    reports(run, 1, &Report::Exits(Exit::NotStarted(Arc::new(BuildError::Join("a planted bug".to_owned())))));
+    reports(run, 1, &Report::Exits(Exit::NotStarted(Arc::new(BuildError::Join("a planted bug".to_owned())), None)));
     halts(run, 1);
 }
 

@@ -32,14 +32,14 @@ pub(super) use self::meetings::Identity;
 use self::record::Record;
 pub use self::record::remembered;
 use super::log_time::NOBODY;
-use super::{EffectSink, Node, NodePhase, Running};
+use super::{EffectSink, HaltReason, Node, NodePhase, Running};
 use crate::applier::StateMachine;
 use crate::core;
 use crate::greeting::Objection;
 use crate::membership::Change;
 use crate::message::{Body, Message};
 use crate::observation::Observation;
-use crate::process::{DiskError, DiskReply, Effect, Effects, OpId};
+use crate::process::{DiskError, DiskReply, Effects, OpId};
 use crate::store::StoreEvent;
 use crate::types::{LocalTime, LogIndex, NodeId};
 
@@ -144,8 +144,7 @@ impl<S: StateMachine> Node<S> {
     fn halt_if_refused(&mut self, out: &mut Effects<Self>) -> bool {
         let Some(objection) = self.identity.as_ref().and_then(|identity| identity.record.refused) else { return false };
         out.observe(Observation::FolderRefused { objection });
-        out.push(Effect::Halt { reason: objection.reason() });
-        self.phase = NodePhase::Halted(None);
+        self.halt(HaltReason::FolderRefused(objection), None, out);
         true
     }
 

@@ -149,6 +149,10 @@ pub trait Env: Clone + Send + Sync + 'static {
         None
     }
 
+    /// Gives a simulator the cause of a failed join. The released `BuildError` has only a text.
+    #[doc(hidden)]
+    fn join_failed(&self, _cause: JoinFailure) {}
+
     /// Measures the folder and its volume. `None` if the size is unknown, or if a user's store has the log or the snapshots.
     fn disk_usage(&self) -> impl Future<Output = Option<DiskUsage>> + Send {
         std::future::ready(None)
@@ -231,4 +235,15 @@ pub trait Listener: Send + 'static {
 pub trait Task: Send + 'static {
     /// Ends the task soon, by dropping its future. No effect if it has ended.
     fn abort(&self);
+}
+
+/// See [`Env::join_failed`].
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum JoinFailure {
+    /// The node has not caught up in time.
+    Lagging,
+    /// Its program cannot read the cluster's data.
+    TooOld,
 }

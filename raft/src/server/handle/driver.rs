@@ -15,7 +15,7 @@ use crate::applier::erased::AnyMachine;
 use crate::config::Config;
 use crate::core::Core;
 use crate::node::request::{Reply, Request};
-use crate::node::{Needed, Node, NodeConfig, UnderWay};
+use crate::node::{HaltReason, Needed, Node, NodeConfig, UnderWay};
 use crate::observation::Observation;
 use crate::process::{Effect, FileName};
 use crate::server::compiled::Boxed;
@@ -119,7 +119,7 @@ pub(super) trait AnyNode: Send + Sync {
     fn note_problem(&self, kind: ProblemKind, text: Option<String>);
     /// Shows the tap an observation of the handle's own.
     fn observe(&self, observation: Observation);
-    fn halt_because(&self, reason: &'static str, words: String);
+    fn halt_because(&self, reason: HaltReason, words: String);
 }
 
 impl dyn AnyNode {
@@ -198,7 +198,7 @@ impl<S: StateMachine + Send + 'static, E: Env> AnyNode for SharedNode<S, E> {
         self.state().tap.effect(self.env.now(), &Effect::Observe(observation));
     }
 
-    fn halt_because(&self, reason: &'static str, words: String) {
+    fn halt_because(&self, reason: HaltReason, words: String) {
         Self::halt_because(self, reason, words);
     }
 }

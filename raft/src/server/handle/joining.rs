@@ -20,7 +20,7 @@ use crate::node::request::Refused;
 use crate::server::cluster::Failure;
 use crate::server::connecting::backoff::Backoff;
 use crate::server::connecting::probe::member_at;
-use crate::server::env::Env;
+use crate::server::env::{Env, JoinFailure};
 use crate::status::{Kind, Member, Status};
 use crate::types::{LocalTime, Term};
 
@@ -99,7 +99,10 @@ impl<E: Env> Untyped<E> {
                 Ok(()) => return Ok(()),
                 Err(Wait::Failed(Failure::Halted(halted))) => return Err(BuildError::Halted(halted)),
                 Err(Wait::Failed(Failure::Removed)) => return Err(BuildError::Removed),
-                Err(Wait::Failed(Failure::Refused(Refused::Unreadable))) => return Err(too_old(&self.inner.status())),
+                Err(Wait::Failed(Failure::Refused(Refused::Unreadable))) => {
+                    env.join_failed(JoinFailure::TooOld);
+                    return Err(too_old(&self.inner.status()));
+                }
                 Err(Wait::Failed(refused @ Failure::Refused(_))) => return Err(BuildError::Join(refused.to_string())),
                 Err(why) => hasty.examine(why, &mut seen).await,
             };
@@ -112,6 +115,9 @@ impl<E: Env> Untyped<E> {
                 patience.work(now);
             }
             if patience.left_ns(now) == 0 {
+                if matches!(why, Wait::Behind) {
+                    env.join_failed(JoinFailure::Lagging);
+                }
                 let Status { id, cluster, .. } = status;
                 return Err(BuildError::Join(format!("node {id} has not joined cluster {cluster} in time: {why}")));
             }

@@ -6,6 +6,7 @@
 //! Not here: a copy that answers before the server boots ([`super::finding`]).
 
 use super::{Inner, record};
+use crate::node::HaltReason;
 use crate::server::connecting::bond::{self, side};
 use crate::server::connecting::probe::{self, Question, Sighting};
 use crate::server::env::Env;
@@ -54,7 +55,7 @@ async fn act_on<E: Env>(inner: &Inner<E>, seen: &[Sighting]) {
             tracing::warn!(target: "squall", node = own.id.0, "{error}");
         }
         if let Some(shared) = inner.shared.upgrade() {
-            shared.halt_because("its folder is in use twice", words);
+            shared.halt_because(HaltReason::FolderInUseTwice, words);
         }
         return;
     }

@@ -23,6 +23,7 @@ use crate::node::request::{Refused, Reply, Request};
 use crate::process::{DiskOp, OpId};
 use crate::server::env::Env;
 use crate::server::shared_node::SharedNode;
+use crate::server::shared_node::halted::TooNew;
 use crate::status::Status;
 
 /// A request that is too new waits so long, because the last member may have been upgraded a moment ago. Clients wait longer.
@@ -94,6 +95,11 @@ pub(in crate::server) trait Gate: fmt::Debug + Send + Sync + RefUnwindSafe {
 
     /// Rewrites an answer for a client that knows only the first encoding of values.
     fn for_older_client(&self, _answer: &mut Bytes) {}
+
+    /// The data of a newer version at which the state machine has stopped, if it has.
+    fn too_new(&self) -> Option<TooNew> {
+        None
+    }
 
     fn add_to(&self, _status: &mut Status) {}
 }

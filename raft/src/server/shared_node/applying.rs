@@ -12,7 +12,7 @@ use tokio::sync::{OwnedSemaphorePermit, oneshot};
 
 use super::{NodeState, SharedNode};
 use crate::applier::{Applier, StateMachine};
-use crate::node::{Job, Node};
+use crate::node::{HaltReason, Job, Node};
 use crate::server::env::Env;
 use crate::types::LogIndex;
 
@@ -112,7 +112,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             Ok(_) => {}
             Err(words) => {
                 state.last_words = (!mutant!(PanickedCommandUnnamed)).then_some(words);
-                self.halt(&mut state, "a panic within the node");
+                self.halt(&mut state, HaltReason::Panic);
             }
         }
         // The next job would take the state machine again before they get the lock.

@@ -6,7 +6,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use crate::greeting::Objection;
-use crate::node::FailedWrites;
+use crate::node::{FailedWrites, HaltReason};
 use crate::process::DiskError;
 use crate::store::StoreError;
 use crate::store::log_store::MARKER;
@@ -17,9 +17,6 @@ use crate::types::NodeId;
 pub(in crate::server) const REJOIN: &str = "ask the other members with `squallctl status`: if they have a leader, move this member's data aside, and \
                       the node joins as a new member; if most members are lost, keep all folders, and run \
                       `squallctl wal revive` on the newest one";
-
-/// The reason of a member that would forget its votes and acknowledgements at its next start.
-pub(in crate::server) const FILE_GONE: &str = "a file of its log or its identity was removed or replaced";
 
 /// The remedy for a server without a handle.
 const RENEW: &str = "send `Change::renewed` to the leader, move this folder aside, and start the member in its new incarnation";
@@ -45,6 +42,18 @@ pub struct Halted {
     /// True if the member runs in a handle, which has other remedies than a server.
     pub(super) has_handle: bool,
     pub(super) failed_writes: FailedWrites,
+    pub(super) kind: HaltReason,
+    pub(super) too_new: Option<TooNew>,
+}
+
+/// Data that a newer version of the state machine has written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum TooNew {
+    /// A command in the log.
+    Command,
+    /// A snapshot.
+    Snapshot,
 }
 
 /// The part of a member that has caused its halt.
@@ -105,15 +114,27 @@ impl Halted {
     /// The part that has caused the halt.
     #[must_use]
     pub fn cause(&self) -> HaltCause {
-        match self.reason {
-            "a panic within the node" => HaltCause::Panic,
-            "the state machine cannot go on" => HaltCause::Machine,
-            "the snapshot store cannot be used" => HaltCause::Snapshot,
-            reason if reason.starts_with("the head of the log was purged") => HaltCause::Snapshot,
-            FILE_GONE => HaltCause::Log,
-            _ if self.error.is_some() => HaltCause::Log,
-            _ => HaltCause::Other,
+        match self.kind {
+            HaltReason::Log(_) | HaltReason::FileGone => HaltCause::Log,
+            HaltReason::SnapshotUnreadable
+            | HaltReason::SnapshotMissing
+            | HaltReason::DatabaseLost
+            | HaltReason::SnapshotStore => HaltCause::Snapshot,
+            HaltReason::Machine => HaltCause::Machine,
+            HaltReason::Panic => HaltCause::Panic,
+            HaltReason::FolderRefused(_)
+            | HaltReason::FolderInUseTwice
+            | HaltReason::WitnessNeedsState
+            | HaltReason::DiskQueueFull
+            | HaltReason::Ended => HaltCause::Other,
         }
+    }
+
+    /// The data for which this member's program is too old. The simulator's checks ask for it.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn too_new(&self) -> Option<TooNew> {
+        self.too_new
     }
 
     /// Returns whether the log failed before a new term or vote was durable.
@@ -146,15 +167,15 @@ impl Halted {
                     "the log is missing: found {file}{place}, expected segments beside it; start the member with its whole folder"
                 ))
             }
-            // Its operator has sent the renewal already.
-            _ if !self.has_handle && reason == Objection::Renewed.reason() => None,
             _ => {
-                let findings = [
-                    (Objection::OtherFolder, "another member knows this member with another folder"),
-                    (Objection::OlderCopy, "this folder is a backup or a clone, or its drive has lost writes"),
-                    (Objection::Renewed, "this member was renewed, and this is its folder from before"),
-                ];
-                let (_, finding) = findings.into_iter().find(|(objection, _)| objection.reason() == reason)?;
+                let HaltReason::FolderRefused(objection) = self.kind else { return None };
+                let finding = match objection {
+                    Objection::OtherFolder => "another member knows this member with another folder",
+                    Objection::OlderCopy => "this folder is a backup or a clone, or its drive has lost writes",
+                    // Without a handle, the operator has sent the renewal already.
+                    Objection::Renewed if self.has_handle => "this member was renewed, and this is its folder from before",
+                    _ => return None,
+                };
                 Some(format!("{finding}, so the log{place} may lack votes and entries; start the member with its newest folder"))
             }
         }
@@ -187,6 +208,8 @@ mod tests {
         Halted {
             node: NodeId(2),
             reason: error.reason(),
+            kind: HaltReason::Log(error.reason()),
+            too_new: None,
             error: Some(error),
             folder: Some("/data/it's/log".into()),
             failure,
@@ -217,7 +240,12 @@ mod tests {
     #[test]
     fn a_handle_with_a_wrong_folder_is_told_to_keep_it() {
         let missing = halted(StoreError::NoLog { cluster: crate::ClusterId(7), me: crate::types::Peer::default() });
-        let refused = |objection: Objection| Halted { reason: objection.reason(), error: None, ..missing.clone() };
+        let refused = |objection: Objection| Halted {
+            reason: objection.reason(),
+            kind: HaltReason::FolderRefused(objection),
+            error: None,
+            ..missing.clone()
+        };
         for server in [refused(Objection::OtherFolder), refused(Objection::OlderCopy), refused(Objection::Renewed), missing] {
             assert!(server.to_string().contains("new incarnation"), "{server}");
             let said = Halted { has_handle: true, ..server }.to_string();

@@ -48,7 +48,7 @@ use crate::applier::StateMachine;
 use crate::core::audit::ensure;
 use crate::message::Body;
 use crate::node::request::Reply;
-use crate::node::{Node, NodeConfig};
+use crate::node::{HaltReason, Node, NodeConfig};
 use crate::observation::Observation;
 use crate::process::{Boot, DiskOp, Effect, Effects, Input, OpId, Process, RequestId};
 use crate::status::ProblemKind;
@@ -124,7 +124,7 @@ pub(super) struct NodeState<S: StateMachine> {
     /// The destinations of the answers that are still missing.
     pub(super) open: BTreeMap<RequestId, ReplyTo>,
     pub(super) next_request: u64,
-    pub(super) halted: Option<&'static str>,
+    pub(super) halted: Option<HaltReason>,
     /// The details of a halt that neither the state machine nor a store describes.
     pub(super) last_words: Option<String>,
     pub(super) stopping: bool,
@@ -263,7 +263,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.state.lock().unwrap_or_else(|poisoned| {
             let mut state = poisoned.into_inner();
             if state.halted.is_none() {
-                self.halt(&mut state, "a panic within the node");
+                self.halt(&mut state, HaltReason::Panic);
             }
             state
         })
@@ -344,7 +344,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
     /// The reason why the node has halted, if it has.
     pub(super) fn halted(&self) -> Option<&'static str> {
-        self.state().halted
+        self.state().halted.map(HaltReason::text)
     }
 
     /// The same reason with details for operators.
@@ -358,7 +358,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if state.node.machine_failure().is_some() {
             // The effects may answer the command that has failed, or remove the snapshot that could not be read.
             if state.halted.is_none() {
-                self.halt(state, "the state machine cannot go on");
+                self.halt(state, HaltReason::Machine);
             }
             return;
         }
@@ -399,7 +399,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                     }
                     // A shutdown closes the queues one after the other.
                     if matches!(queue.try_send((op, what)), Err(TrySendError::Full(_))) {
-                        self.halt(state, "more disk operations wait than the store ever starts");
+                        self.halt(state, HaltReason::DiskQueueFull);
                         break;
                     }
                 }
@@ -428,7 +428,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                     }
                     report::tell(self.me, &observation);
                 }
-                Effect::Halt { reason } => {
+                Effect::Halt { .. } => {
+                    let reason = state.node.halt_reason.expect("a node keeps the reason of its halt");
                     self.halt(state, reason);
                     break;
                 }
@@ -480,7 +481,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.state().leadership.lost_at()
     }
 
-    pub(super) fn halt(&self, state: &mut NodeState<S>, reason: &'static str) {
+    pub(super) fn halt(&self, state: &mut NodeState<S>, reason: HaltReason) {
         state.halted = Some(reason);
         let halted = self.describe(state, reason);
         tracing::error!(target: "squall", "{halted}");
@@ -491,7 +492,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     }
 
     /// Halts the node unless it has halted already. The words follow the reason in the message.
-    pub(super) fn halt_because(&self, reason: &'static str, words: String) {
+    pub(super) fn halt_because(&self, reason: HaltReason, words: String) {
         let state = &mut *self.state();
         if state.halted.is_none() {
             state.last_words = Some(words);
@@ -499,13 +500,26 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         }
     }
 
-    pub(super) fn describe(&self, state: &NodeState<S>, reason: &'static str) -> Halted {
+    pub(super) fn describe(&self, state: &NodeState<S>, reason: HaltReason) -> Halted {
         let AboutDisk { folder, failure } = self.env.about_disk();
         let machine = state.node.machine_failure().map(str::to_owned).or_else(|| state.last_words.clone());
         let store = state.node.log_store_failure().map(str::to_owned).or_else(|| self.env.snapshot_store_failure());
         let has_handle = self.profile.machine.is_some();
         let (error, failed_writes) = (state.node.store_error().cloned(), state.node.failed_writes);
-        Halted { node: self.me, reason, machine, error, folder, failure, store, has_handle, failed_writes }
+        let too_new = self.profile.gate.as_ref().and_then(|gate| gate.too_new());
+        Halted {
+            node: self.me,
+            reason: reason.text(),
+            kind: reason,
+            too_new,
+            machine,
+            error,
+            folder,
+            failure,
+            store,
+            has_handle,
+            failed_writes,
+        }
     }
 
     fn set_alarm(&self, state: &NodeState<S>) {

@@ -5,15 +5,15 @@
 use super::{NodeState, SharedNode, answer_all};
 use crate::applier::StateMachine;
 use crate::core::role::Role;
-use crate::node::Backlog;
 use crate::node::request::{Reply, Request};
+use crate::node::{Backlog, HaltReason};
 use crate::process::{Input, RequestId};
 use crate::server::env::Env;
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Marks the node as halted because the server has ended. Tasks that are about to hand it an input then do nothing.
     pub(in crate::server) fn end(&self) {
-        self.state().halted.get_or_insert("the server has ended");
+        self.state().halted.get_or_insert(HaltReason::Ended);
     }
 
     /// Makes the node refuse new requests.

@@ -8,6 +8,7 @@ use tokio::sync::mpsc;
 
 use super::{NodeState, SharedNode};
 use crate::applier::StateMachine;
+use crate::node::HaltReason;
 use crate::process::OpId;
 use crate::server::env::Env;
 use crate::store::log_store::LogOp;
@@ -46,7 +47,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if self.env.snapshot_store_failure().is_some() {
             let state = &mut *self.state();
             if state.halted.is_none() {
-                self.halt(state, "the snapshot store cannot be used");
+                self.halt(state, HaltReason::SnapshotStore);
             }
         }
     }

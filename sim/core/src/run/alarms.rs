@@ -19,7 +19,7 @@ pub(crate) enum AlarmToken {
     SafetyEnds,
     WorkEnds,
     Poll,
-    /// An alarm of the system under test. Its kinds begin at 11.
+    /// An alarm of the system under test. Its kinds begin at `FIRST_ALARM`.
     OfSystem {
         kind: u8,
         number: u32,

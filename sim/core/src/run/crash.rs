@@ -5,14 +5,14 @@
 use squall_raft::types::NodeId;
 
 use crate::arena::Arena;
-use crate::run::faults::actions::Action;
 use crate::run::{Both, Phase, Run};
-use crate::system::{Notice, System, Watcher};
+use crate::system::{ArenaAction, Notice, System, Watcher};
 
 impl<S: System> Run<S> {
     /// Ends a node's process by a power loss or by a kill. Returns false if the process does not run.
     pub(crate) fn crash(&mut self, node: NodeId, power: bool, observer: &mut Watcher<'_, S>) -> bool {
-        self.tell(Notice::FaultActs(&if power { Action::PowerLoss(node.0) } else { Action::Kill(node.0) }), observer);
+        let action = if power { ArenaAction::PowerLoss(node.0) } else { ArenaAction::Kill(node.0) };
+        self.tell(Notice::ArenaActs(action), observer);
         let mut both = Both::of(&mut self.judge, observer);
         if power { Arena::power_loss(&mut self.arena, node, &mut both) } else { Arena::kill(&mut self.arena, node, &mut both) }
     }

@@ -7,12 +7,14 @@ use squall_checkers::violation::Verdict;
 use squall_raft::membership::Configuration;
 use squall_raft::types::NodeId;
 
-use super::{ReplyOf, RequestOf, System};
+use super::{ArenaAction, ReplyOf, RequestOf, System, SystemAction};
 use crate::disk::DiskFault;
 use crate::run::clients::ClientAction;
 use crate::run::context::Context;
-use crate::run::faults::actions::Action;
 use crate::scenario::What;
+
+/// The lowest kind of a system's alarms. The run has the lower ones, and traces contain all kinds.
+pub const FIRST_ALARM: u8 = 11;
 
 /// A moment of a run.
 pub enum Notice<'a, S: System> {
@@ -30,8 +32,10 @@ pub enum Notice<'a, S: System> {
     Alarm(u8, u32),
     /// A fault begins at these nodes.
     FaultBegins(&'a What, &'a [u64]),
-    /// The run is about to carry out a fault's action. It leaves orders, slips, renewals and rot in a chosen place to the system.
-    FaultActs(&'a Action),
+    /// The run is about to carry out a fault's action.
+    ArenaActs(ArenaAction),
+    /// The system must carry out a fault's action.
+    Inject(SystemAction<'a>),
     /// A node is about to start.
     Starts(NodeId),
     /// A node has read its disk.

@@ -7,6 +7,7 @@
 //! The traits are public only because public functions name them. `squall-sim` does not export them, so they may change.
 //! Not here: the systems themselves ([`crate::systems`]), and the trait object that campaigns use ([`crate::runner::system`]).
 
+mod action;
 mod caller;
 mod cause;
 mod check;
@@ -22,13 +23,13 @@ use squall_checkers::model::Model;
 use squall_raft::process::Process;
 use squall_raft::types::NodeId;
 
+pub use self::action::{ArenaAction, Rot, SystemAction};
 pub use self::caller::{Asked, Begin, Caller, Next, Turn};
 pub use self::cause::{Answerer, Caught, Cause, HISTORY, Symptom, WrongAnswer, name_of};
-
 pub(crate) use self::check::checks;
 pub use self::check::{At, Check};
 pub use self::described::{Described, Gist, Meaning, Question, Reported, View, Waits};
-pub use self::hooks::{Hooks, Notice, Proposal, Standing};
+pub use self::hooks::{FIRST_ALARM, Hooks, Notice, Proposal, Standing};
 pub use self::kind::{KindRow, SystemKind};
 pub use self::survey::{Facts, Survey};
 pub use self::template::Template;

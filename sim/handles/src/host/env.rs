@@ -1,13 +1,13 @@
 //! The environment of the driver, the handle and the clients in a simulated process.
 
 use std::ops::Range;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use std::{fmt, io};
 
 use squall_raft::node::duration_ns;
 use squall_raft::process::DiskOp;
-use squall_raft::server::env::Env;
+use squall_raft::server::env::{Env, JoinFailure};
 use squall_raft::server::files::PeersPlace;
 use squall_raft::server::stores::{LogOp, LogReply};
 use squall_raft::types::{ClusterId, LocalTime, NodeId};
@@ -45,6 +45,7 @@ struct View {
     /// True for the queue of snapshots.
     is_beside: bool,
     apply_time_ns: (u64, u64),
+    join_failure: Arc<OnceLock<JoinFailure>>,
 }
 
 impl Sim {
@@ -54,12 +55,17 @@ impl Sim {
             host,
             is_beside: false,
             apply_time_ns: (0, 0),
+            join_failure: Arc::default(),
         }))
     }
 
     fn with(mut self, change: impl FnOnce(&mut View)) -> Self {
         change(Arc::make_mut(&mut self.0));
         self
+    }
+
+    pub(crate) fn join_failure(&self) -> Option<JoinFailure> {
+        self.0.join_failure.get().copied()
     }
 
     /// Sets the shortest and the longest time of a command.
@@ -214,6 +220,10 @@ impl Env for Sim {
 
     fn peers_place(&self) -> Option<Arc<dyn PeersPlace>> {
         Some(Arc::new(self.0.folder.store.clone()))
+    }
+
+    fn join_failed(&self, cause: JoinFailure) {
+        _ = self.0.join_failure.set(cause);
     }
 
     fn release(&self) {

@@ -5,9 +5,7 @@
 
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::membership::Configuration;
-use squall_raft::types::LogId;
-use squall_raft::types::NodeId;
-use squall_raft::{BuildError, Failure};
+use squall_raft::types::{LogId, NodeId};
 
 use super::folders::{Kind, is_damaged};
 use super::jobs::Stage;
@@ -20,9 +18,7 @@ use super::{Life, SECOND_NS, id_of};
 use crate::Cx;
 use crate::calls::Scale;
 use crate::disk::Disk;
-use crate::fault_model::Excuse;
-use crate::fault_model::calm::{calm_despite, has_clock_jumped, recent_fault, recent_fault_despite, silent_member};
-use crate::report::Exit;
+use crate::fault_model::calm::{recent_fault, recent_fault_despite, silent_member};
 use crate::scenario::{Family, Join, Mark, Nanos, What};
 
 /// The times within which a restart returns after it has read its log, an impostor halts, and a removed member stops. The last
@@ -33,8 +29,14 @@ const REMOVED_NS: u64 = 8 * SECOND_NS;
 
 pub(super) fn fail(cx: &mut Cx<'_>, check: &str, message: String) {
     if cx.has_checks() {
-        let property = if check == "one-cluster" { Property::ElectionSafety } else { Property::Recoverability };
-        cx.fail(check, Violation::new(property, message));
+        cx.fail(check, Violation::new(Property::Recoverability, message));
+    }
+}
+
+/// Two clusters in one deployment have two leaders, so this is a violation of safety.
+pub(super) fn fail_as_split(cx: &mut Cx<'_>, message: String) {
+    if cx.has_checks() {
+        cx.fail("one-cluster", Violation::new(Property::ElectionSafety, message));
     }
 }
 
@@ -65,22 +67,25 @@ impl Life {
         let Some(found @ (cluster, _)) = seat.member.map(|(cluster, _)| (cluster, seat.origin)) else { return };
         let is_awaited = |other: &u64| self.site.settings.join != Join::Seed && self.machine(*other).started_ns.is_none();
         let (kind, is_ours) = (state.folder.kind, self.cluster == Some(found));
+
         let wrong = match kind {
-            _ if state.launch.cluster.is_some_and(|fixed| fixed != cluster) => "its settings name another one",
-            Kind::Stranger(_) if is_ours => "it belongs to another deployment, and its list names only itself",
-            Kind::Rival if self.forgets_copy(cx, machine) => "it has met a copy of its folder, and a node of its list is down",
+            _ if state.launch.cluster.is_some_and(|fixed| fixed != cluster) => Some("its settings name another one"),
+            Kind::Stranger(_) if is_ours => Some("it belongs to another deployment, and its list names only itself"),
+            Kind::Rival if self.forgets_copy(cx, machine) => {
+                Some("it has met a copy of its folder, and a node of its list is down")
+            }
             Kind::Stranger(_) | Kind::Rival => return,
-            Kind::Empty if matches!(self.stage, Stage::Recovering(Recovery::Lost { .. })) => "that cluster has no quorum",
-            _ if is_ours => "",
-            _ if self.cluster.is_some() || cx.judge.roster.main() != Some(cluster) => "its deployment has another one",
-            Kind::Restored(_) => "",
-            _ if self.site.is_wrong || state.launch.role != Role::Voter => "its settings must found none",
-            _ if self.site.settings.join == Join::Seed && machine != 1 => "it must join the node in its list",
-            _ if self.site.voters().iter().any(is_awaited) => "a node of its list has never answered",
-            _ => "",
+            Kind::Empty if matches!(self.stage, Stage::Recovering(Recovery::Lost { .. })) => Some("that cluster has no quorum"),
+            _ if is_ours => None,
+            _ if self.cluster.is_some() || cx.judge.roster.main() != Some(cluster) => Some("its deployment has another one"),
+            Kind::Restored(_) => None,
+            _ if self.site.is_wrong || state.launch.role != Role::Voter => Some("its settings must found none"),
+            _ if self.site.settings.join == Join::Seed && machine != 1 => Some("it must join the node in its list"),
+            _ if self.site.voters().iter().any(is_awaited) => Some("a node of its list has never answered"),
+            _ => None,
         };
-        if !wrong.is_empty() {
-            return fail(cx, "one-cluster", format!("node {machine} boots in cluster {cluster}, although {wrong}"));
+        if let Some(wrong) = wrong {
+            return fail_as_split(cx, format!("node {machine} boots in cluster {cluster}, although {wrong}"));
         }
         self.cluster = Some(found);
         if kind == Kind::Empty {
@@ -197,18 +202,6 @@ impl Life {
         }
     }
 
-    /// Returns whether a member of its list has served, within its reach, during the whole start of a machine.
-    fn has_met_peer(&self, cx: &Cx<'_>, machine: u64) -> bool {
-        let (state, roster) = (self.machine(machine), &cx.judge.roster);
-        let is_peer = |other: u64| {
-            let is_listed = state.launch.join.iter().any(|address| self.site.is_at(other, address));
-            is_listed && roster.seat(other).serves && self.machine(other).served_ns < state.started_ns
-        };
-        self.site.settings.late_names.0 == 0
-            && calm_despite(cx, &|what, _| is_crash(what)) > cx.now_ns() - state.started_ns.unwrap_or(0)
-            && roster.of_main().any(|(other, _)| is_peer(other))
-    }
-
     fn left_as_leader(&self, cx: &mut Cx<'_>, machine: u64) {
         let Stage::Stopping(job, since_ns) = &self.stage else { return };
         let is_settled = |other: &u64| self.machine(*other).started_ns.is_some_and(|at_ns| at_ns + SECOND_NS <= *since_ns);
@@ -218,69 +211,6 @@ impl Life {
         if has_led && has_heir && is_alone && !recent_fault(cx, cx.now_ns() - since_ns + SECOND_NS) {
             fail(cx, "stops", format!("node {machine} has ended after `shutdown`, and has not handed its leadership over"));
         }
-    }
-
-    /// Returns whether the deployment explains the exit of a process, and then plans its restart. Otherwise its disk must explain it.
-    pub(super) fn exited(&mut self, cx: &mut Cx<'_>, machine: u64) -> bool {
-        self.watch_strangers(cx);
-        self.machine_mut(machine).exited_ns = Some(cx.now_ns());
-        let Some(exit) = cx.judge.roster.seat(machine).exit.clone() else { return false };
-        let (ended, error) = match &exit {
-            Exit::Ended(failure) => (Some(failure), None),
-            Exit::NotStarted(error) => (None, Some(&**error)),
-        };
-        let state = self.machine(machine);
-        let (kind, launch) = (state.folder.kind, &state.launch);
-        let is_removed = id_of(cx, machine).is_some_and(|id| self.changes.removed.contains(&id));
-        let limit = launch.join_within.map_or(Scale::of(cx.plan).ns(30 * SECOND_NS), |_| self.site.settings.join_within.0);
-        let has_waited = has_clock_jumped(cx) || state.started_ns.is_some_and(|at_ns| cx.now_ns() - at_ns >= limit / 5 * 4);
-        let is_behind = matches!(error, Some(BuildError::Join(why)) if why.contains("it does not catch up"));
-        if is_behind && !has_clock_jumped(cx) && cx.judge.health.chart(machine).applied_ns + SECOND_NS / 2 > cx.now_ns() {
-            fail(cx, "starts", format!("node {machine} gives its join up while it applies entries"));
-        }
-        let is_too_old = self.may_be_too_old(machine) && exit.to_string().contains("expected at most");
-        let (mark, is_final) = match (ended, error) {
-            (Some(Failure::Stopped), _) if state.is_told_to_stop => (Mark::MemberShutDown, state.folder.removed_ns.is_some()),
-            (Some(Failure::Removed), _) if is_removed && !launch.keep_running => (Mark::RemovedMemberStopped, true),
-            // A removal may finish an upgrade, and the old member may still get the next commands.
-            (Some(Failure::Halted(why)), _) | (_, Some(BuildError::Halted(why)))
-                if is_removed && why.to_string().contains("upgrade this member") =>
-            {
-                (Mark::RemovedMemberStopped, true)
-            }
-            (Some(Failure::Halted(_)), _) | (_, Some(BuildError::Halted(_))) if is_too_old => (Mark::OldProgramHalted, false),
-            (_, Some(BuildError::Contradiction(_))) if is_too_old => (Mark::OldProgramRefused, false),
-            (_, Some(BuildError::Removed)) if is_removed => (Mark::RemovedMemberStopped, true),
-            (_, Some(BuildError::Join(_))) if has_waited && kind != Kind::Joined => (Mark::JoinTimedOut, false),
-            // The node has not found itself behind a name.
-            (_, Some(BuildError::Settings(_))) if has_waited && launch.advertise.is_none() => (Mark::JoinTimedOut, false),
-            (Some(Failure::Halted(_)), _) | (_, Some(BuildError::Halted(_))) if kind == Kind::Impostor => {
-                (Mark::ImpostorHalted, true)
-            }
-            (Some(Failure::Halted(_)), _) | (_, Some(BuildError::Halted(_) | BuildError::Contradiction(_)))
-                if kind == Kind::Rival =>
-            {
-                (Mark::RivalRefused, false)
-            }
-            (_, Some(BuildError::Contradiction(_))) if self.rival_ns >= state.started_ns && !self.has_met_peer(cx, machine) => {
-                (Mark::RivalRefused, false)
-            }
-            _ => {
-                self.machine_mut(machine).folder.refusals += u64::from(is_damaged(cx, machine));
-                return false;
-            }
-        };
-        let is_ordered = matches!(mark, Mark::MemberShutDown | Mark::RemovedMemberStopped);
-        cx.excuses(if mark == Mark::ImpostorHalted { Excuse::Impostor } else { Excuse::RefusedMember }, !is_ordered);
-        if is_too_old {
-            (self.site.slot_mut(machine).version, self.site.is_upgraded) = (NEW, true);
-        }
-        let state = self.machine_mut(machine);
-        state.is_told_to_stop &= mark != Mark::MemberShutDown;
-        state.folder.refusals += u64::from(is_final);
-        cx.judge.sight.marks.hit(mark);
-        cx.restart_later(NodeId(machine));
-        true
     }
 
     /// Notes whether a member may yield to a stranger. It must not if the stranger began empty at a peer's address, and has less.

@@ -13,9 +13,10 @@ use super::{Life, folders, id_of};
 use crate::Cx;
 use crate::entropy::{Entropy, Owner};
 use crate::report::Request;
-use crate::run::faults::actions::{self, Action};
+use crate::run::faults::actions;
 use crate::run::sight::position;
 use crate::scenario::{Join, Mark, What};
+use crate::system::SystemAction;
 
 /// The work for one fault.
 #[derive(Clone)]
@@ -39,14 +40,16 @@ pub(super) enum Stage {
 }
 
 impl Job {
-    pub fn of(action: &Action) -> Option<Self> {
+    pub fn of(action: SystemAction<'_>) -> Option<Self> {
         let (fault, asked, machines, places) = match action {
-            Action::Life { fault, nodes, .. } => (*fault, None, nodes.clone(), Vec::new()),
-            Action::Order { fault, to, order: actions::Order::Members { nodes, .. } } => (*fault, *to, nodes.clone(), Vec::new()),
-            Action::Order { fault, to, order: actions::Order::Change { voters, learners, without } } => {
+            SystemAction::Deployment { fault, nodes, .. } => (fault, None, nodes.to_vec(), Vec::new()),
+            SystemAction::AdminRequest { fault, to, order: actions::Order::Members { nodes, .. } } => {
+                (fault, to, nodes.clone(), Vec::new())
+            }
+            SystemAction::AdminRequest { fault, to, order: actions::Order::Change { voters, learners, without } } => {
                 let groups = [(voters, Place::Voter), (learners, Place::Learner), (without, Place::Off)];
                 let (machines, places) = groups.iter().flat_map(|(all, place)| all.iter().map(|it| (*it, *place))).unzip();
-                (*fault, *to, machines, places)
+                (fault, to, machines, places)
             }
             _ => return None,
         };

@@ -14,6 +14,7 @@
 //! | [`symptoms`], [`problems`] | the defects of programs, and the problems that a status must name |
 
 mod checks;
+mod exits;
 mod folders;
 mod jobs;
 mod launch;
@@ -49,14 +50,13 @@ use super::{Cx, report};
 use crate::entropy::{Entropy, Owner, Stream};
 use crate::fault_model::Excuse;
 use crate::plan::Plan;
-use crate::run::faults::actions::Action;
 use crate::run::sight::position;
 use crate::scenario::What;
-use crate::system::{Notice, Proposal};
+use crate::system::{FIRST_ALARM, Notice, Proposal, SystemAction};
 
 /// The kinds of the alarms for the operator's next look, and for starts between two looks.
-const LOOK_ALARM: u8 = 11;
-const START_ALARM: u8 = 12;
+const LOOK_ALARM: u8 = FIRST_ALARM;
+const START_ALARM: u8 = FIRST_ALARM + 1;
 
 /// The time between two looks.
 const LOOK_NS: u64 = 50_000_000;
@@ -121,12 +121,12 @@ impl HandleHooks {
                 self.start_due(cx);
             }
             Notice::FaultBegins(..) => life.guard_seed(cx),
-            Notice::FaultActs(Action::Slip { node, fault, slip }) => life.plan_slip(cx, *node, *fault, slip),
-            Notice::FaultActs(Action::Life { fault, nodes, begins }) if symptoms::defect_of(cx, *fault).is_some() => {
-                self.set_defect(cx, *fault, if *begins { nodes } else { &[] });
+            Notice::Inject(SystemAction::OperatorError { node, fault, error }) => life.plan_slip(cx, node, fault, error),
+            Notice::Inject(SystemAction::Deployment { fault, nodes, begins }) if symptoms::defect_of(cx, fault).is_some() => {
+                self.set_defect(cx, fault, if begins { nodes } else { &[] });
             }
-            Notice::FaultActs(Action::Life { fault, begins: false, .. }) => life.end_displacement(cx, *fault),
-            Notice::FaultActs(action) => life.waiting.extend(Job::of(action)),
+            Notice::Inject(SystemAction::Deployment { fault, begins: false, .. }) => life.end_displacement(cx, fault),
+            Notice::Inject(action) => life.waiting.extend(Job::of(action)),
             Notice::Answered(_, report::Reply::Order(reply)) => life.answered(cx, reply),
             Notice::Heals => {
                 cx.excuses(Excuse::BusyOperator, !life.waiting.is_empty());

@@ -2,10 +2,10 @@
 //!
 //! The times count only while no other fault disturbs the members. Not here: the facts ([`super::symptoms`]).
 
-use squall_raft::LogIndex;
+use squall_raft::server::HaltCause;
 use squall_raft::status::ProblemKind;
 use squall_raft::store::snapshot::parse_name;
-use squall_raft::{BuildError, Failure, NodeId};
+use squall_raft::{LogIndex, NodeId};
 
 use super::checks::fail;
 use super::folders::Kind;
@@ -184,15 +184,12 @@ impl Life {
 /// Returns whether a command that has panicked explains the exit of a process, and then plans its restart.
 pub(super) fn exited_at_panic(cx: &mut Cx<'_>, machine: u64) -> bool {
     let Some(index) = cx.judge.health.charts[position(machine)].panicked_at.take() else { return false };
-    let words = match &cx.judge.roster.seat(machine).exit {
-        Some(Exit::Ended(Failure::Halted(halted))) => halted.to_string(),
-        Some(Exit::NotStarted(error)) if matches!(**error, BuildError::Halted(_)) => error.to_string(),
-        _ => return false,
-    };
     // The member may have halted for another reason while the command ran.
-    if !words.contains("panic") {
-        return false;
-    }
+    let halted = cx.judge.roster.seat(machine).exit.as_ref().and_then(Exit::halted);
+    let Some(halted) = halted.filter(|halted| halted.cause() == HaltCause::Panic) else { return false };
+
+    // The manual promises that the message names the entry and quotes the panic.
+    let words = halted.to_string();
     if !words.contains(&format!("entry {index} ")) || !words.contains(store::PANIC) {
         fail(
             cx,

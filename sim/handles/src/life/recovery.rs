@@ -3,15 +3,14 @@
 //! Not here: the content of the new cluster, which its ledger judges ([`crate::calls`]).
 
 use bytes::Bytes;
-use squall_raft::Failure;
-use squall_raft::StateMachine;
 use squall_raft::process::{DiskError, DiskOp, DiskReply};
 use squall_raft::server::handle::{restore_into, revive_record};
 use squall_raft::store::revival::Survivor;
 use squall_raft::store::{Identity, Options};
 use squall_raft::types::{BootNumber, ClusterId, NodeId, Peer};
+use squall_raft::{Failure, StateMachine};
 
-use super::checks::fail;
+use super::checks::{fail, fail_as_split};
 use super::folders::{Kind, copy_of};
 use super::jobs::{Job, Stage};
 use super::members::Changes;
@@ -111,7 +110,7 @@ impl Life {
         };
         let must_stop = together_ns >= MEETING_NS && !came_early(one, other) && !came_early(other, one);
         if must_stop && !cx.excuses(Excuse::RecentFault, calm_ns(cx) < if are_copies { MEETING_NS } else { span_ns }) {
-            fail(cx, "one-cluster", format!("nodes {one} and {other} reach each other after a restore, and run as two clusters"));
+            fail_as_split(cx, format!("nodes {one} and {other} reach each other after a restore, and run as two clusters"));
         }
         span_ns >= 2 * MEETING_NS
     }

@@ -24,21 +24,19 @@ use super::raft::{demands, orders};
 use super::requests::AnyRequests;
 use super::rules::{Answers, Rules};
 use super::{Capability, model};
-use crate::disk::DiskFault;
 use crate::guard::Guard;
 use crate::plan::Plan;
 use crate::run::Options;
 use crate::run::account::Account;
 use crate::run::clients::all::Clients;
 use crate::run::context::Context;
-use crate::run::faults::actions::Action;
 use crate::run::finish::search;
 use crate::run::options::How;
 use crate::run::settings::{self, SettingsError};
 use crate::run::sight::Sight;
 use crate::scenario::{Event, Mark, Nanos, What};
 use crate::system::{
-    Abilities, At, Hooks, Judging, Notice, Proposal, Setup, Standing, System, SystemKind, WrongAnswer, words_of,
+    Abilities, At, Hooks, Judging, Notice, Proposal, Setup, Standing, System, SystemAction, SystemKind, WrongAnswer, words_of,
 };
 use crate::world::{Observer, WorldEvent};
 
@@ -234,9 +232,9 @@ impl Hooks<Self> for OwnProtocol {
                 }
             }
             Notice::FaultBegins(what, nodes) => cx.judge.outage.fault_began(what, nodes),
-            Notice::FaultActs(&Action::Inflict { node, fault, what: DiskFault::Wipe, .. }) => renewals::begin(cx, node, fault),
+            Notice::Inject(SystemAction::Wipe { node, fault }) => renewals::begin(cx, node, fault),
             Notice::Alarm(..) => renewals::go_on(self, cx),
-            Notice::FaultActs(Action::Order { fault, to, order }) => orders::give(self, cx, (*fault, *to, order)),
+            Notice::Inject(SystemAction::AdminRequest { fault, to, order }) => orders::give(self, cx, (fault, to, order)),
             Notice::Answered(_, &Reply::Order { fault, has_begun }) => {
                 cx.tried(fault, has_begun);
                 cx.judge.sight.marks.hit_if(!has_begun, Mark::OrderRefused);

@@ -19,14 +19,14 @@ use tokio::sync::oneshot;
 
 use super::note;
 use super::scrub::{Progress, Scrub};
-use crate::node::Needed;
+use crate::node::{HaltReason, Needed};
 use crate::process::{DiskError, DiskOp, DiskReply, FileName};
 use crate::server::env::Env;
 use crate::server::env::tasks::lock;
 use crate::server::files::obstacle_to_start;
 use crate::server::handle::Inner;
 use crate::server::handle::record::{MEMBER, path_of};
-use crate::server::shared_node::halted::{FILE_GONE, REJOIN};
+use crate::server::shared_node::halted::REJOIN;
 use crate::status::ProblemKind;
 use crate::store::names::Owner;
 use crate::store::rereads::{BadRead, Condition, Rereads};
@@ -181,7 +181,7 @@ impl<E: Env> Watch<'_, E> {
         } else if let Some(node) = self.inner.running().ok().filter(|_| self.is_needed(file)) {
             let path = path_of(&self.inner.env, &file.0);
             node.halt_because(
-                FILE_GONE,
+                HaltReason::FileGone,
                 format!("{path}; if the folder was only moved, start the member there; otherwise {REJOIN}"),
             );
         }

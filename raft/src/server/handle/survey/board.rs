@@ -6,13 +6,15 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, RefUnwindSafe, catch_unwind};
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 use tokio::sync::Notify;
 
 use super::Level;
+use crate::server::TooNew;
 use crate::server::env::tasks::lock;
 use crate::server::handle::encoding::Format;
 use crate::server::handle::typed::layout::{NameTag, no_answer, tag_of};
@@ -56,6 +58,8 @@ pub struct Board {
     pub(super) facts: Mutex<Facts>,
     /// Notified when a request waits for the next round.
     pub(super) hurry: Notify,
+    /// See [`Gate::too_new`].
+    pub(in crate::server::handle) too_new: OnceLock<TooNew>,
     pub(super) surveyed: OnceLock<Downcast>,
     pub(super) clock: OnceLock<Box<dyn Fn() -> LocalTime + Send + Sync>>,
 }
@@ -108,6 +112,7 @@ impl Board {
             is_encoding: AtomicBool::new(false),
             facts: Mutex::default(),
             hurry: Notify::new(),
+            too_new: OnceLock::new(),
             surveyed: OnceLock::new(),
             clock: OnceLock::new(),
         }
@@ -198,6 +203,10 @@ impl Board {
 }
 
 impl Gate for Board {
+    fn too_new(&self) -> Option<TooNew> {
+        self.too_new.get().copied()
+    }
+
     fn for_command(&self, command: &[u8]) -> Passage {
         let has_name = command.starts_with(&self.name_tag());
         let Some(needed) = (self.level_of)(command).filter(|_| has_name) else { return Passage::Unreadable };

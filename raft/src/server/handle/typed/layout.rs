@@ -41,14 +41,19 @@ pub fn refuses_name(answer: &[u8]) -> bool {
     answer.starts_with(b"\x01found a command of another state machine")
 }
 
-/// Checks that beginning, and returns the version and the rest.
+/// The version of a command or snapshot, and its other bytes. `None` if it belongs to another state machine.
+pub(super) fn split_version<M: Machine>(bytes: &[u8]) -> Option<(u32, &[u8])> {
+    let rest = bytes.strip_prefix(&tag_of(name_of::<M>())).or_else(|| bytes.strip_prefix(&tag_of(&former_name_of::<M>()?)))?;
+    rest.split_first_chunk().map(|(version, rest)| (u32::from_le_bytes(*version), rest))
+}
+
+/// Checks the name and the version at the beginning, and returns the version and the rest.
 pub(super) fn open<'a, M: Machine>(bytes: &'a [u8], what: &str) -> Result<(u32, &'a [u8]), String> {
-    let name = name_of::<M>();
-    let rest = bytes.strip_prefix(&tag_of(name)).or_else(|| bytes.strip_prefix(&tag_of(&former_name_of::<M>()?)));
-    match rest.and_then(<[u8]>::split_first_chunk).map(|(version, rest)| (u32::from_le_bytes(*version), rest)) {
-        None => Err(format!("found a {what} of another state machine, expected one of {name}")),
+    let name = name_of::<M>;
+    match split_version::<M>(bytes) {
+        None => Err(format!("found a {what} of another state machine, expected one of {}", name())),
         Some((version, _)) if version > M::VERSION => {
-            Err(format!("found a {what} of version {version} of {name}, expected at most {}", M::VERSION))
+            Err(format!("found a {what} of version {version} of {}, expected at most {}", name(), M::VERSION))
         }
         Some(opened) => Ok(opened),
     }

@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex, Once, OnceLock};
 use bytes::Bytes;
 
 use self::layout::{
-    Decoded, admit_command, answer, no_answer, open, read_answer, read_command, retagged, stamp, to_first_format,
+    Decoded, admit_command, answer, no_answer, open, read_answer, read_command, retagged, split_version, stamp, to_first_format,
 };
 use self::pieces::{Pieces, Trust, merged};
 use super::encoding::depth::on_drop_stack;
@@ -28,6 +28,7 @@ use super::{Machine, Raft, Replicated, Space};
 use crate::applier::snapshot::{PART_BYTES, Part, RestoreError};
 use crate::applier::{Applying, Epoch, StateMachine};
 use crate::checksum::crc32c_append;
+use crate::server::TooNew;
 use crate::server::cluster::Failure;
 use crate::server::env::Env;
 use crate::server::env::tasks::lock;
@@ -199,6 +200,14 @@ impl<M: Machine> Typed<M> {
         drop(self.shared.failure.set(why));
     }
 
+    #[cold]
+    fn fail_to_read(&self, kind: TooNew, bytes: &[u8], why: String) {
+        if split_version::<M>(bytes).is_some_and(|(version, _)| version > M::VERSION) {
+            _ = self.shared.board.too_new.set(kind);
+        }
+        self.fail(why);
+    }
+
     fn fail_to_decode(&self, why: &str) {
         self.fail(format!(
             "found a snapshot that {} cannot decode ({why}); expected a type that still reads its older states, \
@@ -262,8 +271,9 @@ impl<M: Machine> StateMachine for Typed<M> {
 
     fn apply_at(&mut self, at: &Applying, command: &[u8]) -> Bytes {
         // The leader has read the command before it wrote it, so other members carry it out. To skip it would diverge from them.
-        let command =
-            read_command::<M>(command).map_err(|why| self.fail(format!("entry {}: {why}; upgrade this member", at.index)));
+        let command = read_command::<M>(command).map_err(|why| {
+            self.fail_to_read(TooNew::Command, command, format!("entry {}: {why}; upgrade this member", at.index))
+        });
         let (Ok(Decoded { command, level, .. }), true) = (command, self.state().is_some()) else { return Bytes::new() };
         (self.encoded, self.pieces) = (Vec::new(), None);
         self.shared.board.note_use(level);
@@ -368,7 +378,8 @@ impl<M: Machine> StateMachine for Typed<M> {
                     _ => Err("found a damaged snapshot".to_owned()),
                 });
                 // The member halts. Otherwise it would take the snapshot for damaged, and remove it.
-                let (version, digest, form) = first.inspect_err(|why| self.fail(why.clone())).map_err(RestoreError::new)?;
+                let (version, digest, form) =
+                    first.inspect_err(|why| self.fail_to_read(TooNew::Snapshot, part, why.clone())).map_err(RestoreError::new)?;
                 self.shared.board.note_use(Level { version, format: Format::First });
                 (self.digest, self.restoring) = (u64::from_le_bytes(digest), Some(form));
             }

@@ -92,7 +92,7 @@ impl<S: System> Context<'_, S> {
         At { ns: self.now_ns(), event: self.events(), node: node.0 }
     }
 
-    /// Asks for a [`Notice::Alarm`]. The kinds of a system begin at 11, and traces contain them.
+    /// Asks for a [`Notice::Alarm`]. Its kind is at least [`FIRST_ALARM`](crate::system::FIRST_ALARM).
     pub fn wake(&mut self, at_ns: u64, kind: u8, number: u32) {
         self.arena.wake_at(at_ns, AlarmToken::OfSystem { kind, number }.pack(), &mut Both::of(self.judge, self.observer));
     }

@@ -10,10 +10,9 @@ use squall_raft::types::NodeId;
 use crate::arena::Arena;
 use crate::disk::DiskFault;
 use crate::run::faults::actions::{Action, AlarmKind, Outputs};
-use crate::run::settings;
-use crate::run::{AlarmToken, Both, Run};
+use crate::run::{AlarmToken, Both, Run, settings};
 use crate::scenario::{Cut, Family, Mark, What};
-use crate::system::{Judging, Notice, System, Watcher};
+use crate::system::{ArenaAction, Judging, Notice, Rot, System, SystemAction, Watcher};
 
 /// Faults.
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
@@ -84,31 +83,80 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         }
     }
 
+    /// Passes an action to the system or to the arena.
     fn act(&mut self, action: &Action, observer: &mut Watcher<'_, S>) {
-        self.tell(Notice::FaultActs(action), observer);
-        let both = &mut Both::of(&mut self.judge, observer);
-        let arena = &mut self.arena;
-        match *action {
-            Action::Reset { one, other } => {
-                let took_effect = arena.reset(NodeId(one), NodeId(other), both);
-                let hits_leader = self.judge.sight().cluster.leader().is_some_and(|leader| [one, other].contains(&leader));
-                let wrote = self.clients.totals().writes_in_flight > 0;
-                self.judge.sight_mut().marks.hit_if(took_effect && hits_leader && wrote, Mark::ConnectionResetWhileClientsWrote);
+        let of_system = match *action {
+            Action::Order { fault, to, ref order } => SystemAction::AdminRequest { fault, to, order },
+            Action::Slip { fault, node, ref slip } => SystemAction::OperatorError { fault, node, error: slip },
+            Action::Renew(node) => SystemAction::Renew(node),
+            Action::Rot { node, fault, key, bits, place, outside_atlas } => {
+                SystemAction::Rot(Rot { node, fault, key, bits, place, outside_atlas })
             }
-            Action::Kill(node) => {
-                arena.kill(NodeId(node), both);
-            }
-            // The system has done it.
-            Action::Order { .. } | Action::Life { .. } | Action::Slip { .. } | Action::Renew(_) | Action::Rot { .. } => {}
+            Action::Life { fault, ref nodes, begins } => SystemAction::Deployment { fault, nodes, begins },
+            Action::Inflict { fault, node, what: DiskFault::Wipe, .. } if S::EMPTIES_DISKS => SystemAction::Wipe { fault, node },
+            Action::ClockJump { node, by_ns } if S::HAS_WALL_CLOCK => SystemAction::WallClockJump { node, by_ns },
+
+            Action::Kill(node) => return self.act_on_arena(ArenaAction::Kill(node), action, observer),
+            Action::PowerLoss(node) => return self.act_on_arena(ArenaAction::PowerLoss(node), action, observer),
+            Action::Reset { one, other } => return self.act_on_arena(ArenaAction::Reset(one, other), action, observer),
+            Action::Start(_)
+            | Action::Pause(_)
+            | Action::Resume(_)
+            | Action::Cut { .. }
+            | Action::Mend { .. }
+            | Action::LinkWeather { .. }
+            | Action::LinkFaults { .. }
+            | Action::Trap { .. }
+            | Action::Disk { .. }
+            | Action::Inflict { .. }
+            | Action::Relieve { .. }
+            | Action::DecideCrash { .. }
+            | Action::ClockRate { .. }
+            | Action::ClockJump { .. } => return self.act_on_arena(ArenaAction::Other, action, observer),
+
             #[expect(deprecated, reason = "they stay for those who name them")]
             Action::Campaign(_) | Action::HandOver(_) | Action::Members { .. } | Action::Change { .. } | Action::Snapshot(_) => {
                 unreachable!("found {action:?}, expected `Action::Order`")
             }
-            Action::PowerLoss(node) => {
-                arena.power_loss(NodeId(node), both);
-            }
+        };
+        self.tell(Notice::Inject(of_system), observer);
+    }
+
+    #[allow(clippy::wildcard_enum_match_arm, reason = "`act` has sorted every variant")]
+    fn act_on_arena(&mut self, kind: ArenaAction, action: &Action, observer: &mut Watcher<'_, S>) {
+        self.tell(Notice::ArenaActs(kind), observer);
+
+        let both = &mut Both::of(&mut self.judge, observer);
+        let arena = &mut self.arena;
+        match *action {
+            Action::Kill(node) => _ = arena.kill(NodeId(node), both),
+            Action::PowerLoss(node) => _ = arena.power_loss(NodeId(node), both),
             Action::Start(node) => self.start_node(node, observer),
-            Action::Inflict { what: DiskFault::Wipe, .. } if S::EMPTIES_DISKS => {}
+            Action::Pause(node) => _ = arena.pause(NodeId(node), both),
+            Action::Resume(node) => _ = arena.resume(NodeId(node), both),
+
+            Action::Cut { from, to } => _ = arena.set_cut(NodeId(from), NodeId(to), true, both),
+            Action::Mend { from, to } => _ = arena.set_cut(NodeId(from), NodeId(to), false, both),
+            Action::LinkWeather { from, to, weather } => {
+                arena.set_link_weather(NodeId(from), NodeId(to), settings::links(&weather), both);
+            }
+            Action::LinkFaults { from, to, ref faults } => {
+                arena.set_link_faults(NodeId(from), NodeId(to), faults.clone(), both);
+            }
+            Action::Trap { from, to, ref trap } => arena.add_trap(NodeId(from), NodeId(to), trap.clone()),
+            Action::Reset { one, other } => {
+                let took_effect = arena.reset(NodeId(one), NodeId(other), both);
+                let leader = self.judge.sight().cluster.leader();
+                let hits_leader = leader.is_some_and(|leader| [one, other].contains(&leader));
+                let hits_writes = hits_leader && self.clients.totals().writes_in_flight > 0;
+                let marks = &mut self.judge.sight_mut().marks;
+                marks.hit_if(took_effect && hits_writes, Mark::ConnectionResetWhileClientsWrote);
+            }
+
+            Action::Disk { node, fsync, stalled } => {
+                let weather = settings::disks(&self.plan, fsync, stalled);
+                arena.set_disk_weather(NodeId(node), weather, both);
+            }
             Action::Inflict { node, fault, what, outside_atlas } => {
                 let (hooks, mut cx) = self.lend(observer);
                 cx.inflict(hooks, NodeId(node), fault, what, outside_atlas);
@@ -120,35 +168,13 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             Action::DecideCrash { node, executed } => {
                 arena.decide_crash(NodeId(node), executed);
             }
-            Action::Pause(node) => {
-                arena.pause(NodeId(node), both);
-            }
-            Action::Resume(node) => {
-                arena.resume(NodeId(node), both);
-            }
-            Action::Cut { from, to } => {
-                arena.set_cut(NodeId(from), NodeId(to), true, both);
-            }
-            Action::Mend { from, to } => {
-                arena.set_cut(NodeId(from), NodeId(to), false, both);
-            }
-            Action::LinkWeather { from, to, weather } => {
-                arena.set_link_weather(NodeId(from), NodeId(to), settings::links(&weather), both);
-            }
-            Action::LinkFaults { from, to, ref faults } => {
-                arena.set_link_faults(NodeId(from), NodeId(to), faults.clone(), both);
-            }
-            Action::Trap { from, to, ref trap } => arena.add_trap(NodeId(from), NodeId(to), trap.clone()),
-            Action::Disk { node, fsync, stalled } => {
-                arena.set_disk_weather(NodeId(node), settings::disks(&self.plan, fsync, stalled), both);
-            }
+
             Action::ClockRate { node, rate_ppm } => {
                 arena.set_clock_rate(NodeId(node), rate_ppm, both);
             }
-            Action::ClockJump { .. } if S::HAS_WALL_CLOCK => {}
-            Action::ClockJump { node, by_ns } => {
-                arena.shift_clock(NodeId(node), by_ns, both);
-            }
+            Action::ClockJump { node, by_ns } => _ = arena.shift_clock(NodeId(node), by_ns, both),
+
+            _ => unreachable!("found {action:?}, expected an action on the arena"),
         }
     }
 }

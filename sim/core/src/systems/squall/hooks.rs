@@ -30,13 +30,13 @@ use crate::plan::Plan;
 use crate::run::clients::ClientAction;
 use crate::run::context::Context;
 use crate::run::settings::SettingsError;
-use crate::system::{Abilities, Hooks, Notice, Proposal, Setup, Standing, SystemKind};
+use crate::system::{Abilities, ArenaAction, FIRST_ALARM, Hooks, Notice, Proposal, Setup, Standing, SystemKind};
 
 /// The kind of the alarm at which the operator looks after a node that has lost its disk. Traces contain it.
-pub(super) const RENEWAL_ALARM: u8 = 11;
+pub(super) const RENEWAL_ALARM: u8 = FIRST_ALARM;
 
 /// The kind of the alarm at which folders are copied. Traces contain it.
-pub(super) const BACKUP_ALARM: u8 = 20;
+pub(super) const BACKUP_ALARM: u8 = FIRST_ALARM + 9;
 
 /// The records that the engine's hooks keep during a run.
 #[derive(Clone)]
@@ -179,9 +179,15 @@ impl<S: Subject> Hooks<S> for EngineHooks<S> {
             Notice::Alarm(RENEWAL_ALARM, node) => self.renew(cx, node.into()),
             Notice::Alarm(kind, _) => unreachable!("found an alarm of kind {kind}, expected one that the engine has set"),
             Notice::FaultBegins(what, nodes) => self.outages.fault_began(what, nodes),
-            Notice::FaultActs(action) => {
+            Notice::ArenaActs(action) => {
                 self.copy_databases(cx);
-                self.operate(cx, action);
+                if let ArenaAction::Kill(node) | ArenaAction::PowerLoss(node) = action {
+                    self.open_orders.crashed(node);
+                }
+            }
+            Notice::Inject(action) => {
+                self.copy_databases(cx);
+                self.inject(cx, action);
             }
             Notice::Starts(node) => self.open_database(cx, node),
             Notice::CameUp(node) => self.came_up(cx, node),

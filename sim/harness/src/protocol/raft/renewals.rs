@@ -11,9 +11,10 @@ use crate::protocol::system::OwnProtocol;
 use crate::run::context::Context;
 use crate::run::faults::actions::Order;
 use crate::scenario::Mark;
+use crate::system::FIRST_ALARM;
 
 /// The kind of the operator's alarm.
-const ALARM: u8 = 11;
+const ALARM: u8 = FIRST_ALARM;
 
 /// The time between two looks of the operator.
 const LOOK_EVERY_NS: u64 = 10_000_000;

@@ -16,18 +16,17 @@ use squall_raft::types::NodeId;
 use super::hooks::EngineHooks;
 use super::subject::Subject;
 use crate::run::context::Context;
-use crate::run::faults::actions::Action;
+use crate::system::SystemAction;
 
 impl<S: Subject> EngineHooks<S> {
-    /// Carries out an action if it is one of these faults.
-    pub(super) fn operate(&mut self, cx: &mut Context<'_, S>, action: &Action) {
-        match *action {
-            Action::Kill(node) | Action::PowerLoss(node) => self.open_orders.crashed(node),
-            Action::Order { fault, to, ref order } => self.order(cx, fault, to, order),
-            Action::Slip { node, fault, ref slip } => self.plan_slip(cx, NodeId(node), fault, slip.clone()),
-            Action::Renew(node) => self.lose(cx, node),
-            Action::Rot { .. } => rot::inflict(self, cx, action),
-            _ => {} // The run carries out the others.
+    pub(super) fn inject(&mut self, cx: &mut Context<'_, S>, action: SystemAction<'_>) {
+        match action {
+            SystemAction::AdminRequest { fault, to, order } => self.order(cx, fault, to, order),
+            SystemAction::OperatorError { fault, node, error } => self.plan_slip(cx, NodeId(node), fault, error.clone()),
+            SystemAction::Renew(node) => self.lose(cx, node),
+            SystemAction::Rot(rot) => rot::inflict(self, cx, rot),
+            // Bare nodes claim none of these capabilities.
+            SystemAction::Deployment { .. } | SystemAction::Wipe { .. } | SystemAction::WallClockJump { .. } => {}
         }
     }
 }

@@ -13,15 +13,13 @@ use squall_raft::types::{LogIndex, NodeId};
 
 use crate::disk::{Content, Disk, DiskFault};
 use crate::run::context::Context;
-use crate::run::faults::actions::Action;
 pub use crate::run::faults::actions::RotPlace;
-use crate::system::System;
+use crate::system::{Rot, System};
 
-/// Carries out an action, if it is rot in a place that the log has.
-pub fn inflict<S: System>(hooks: &mut S::Hooks, cx: &mut Context<'_, S>, action: &Action) {
-    if let Action::Rot { node, fault, key, bits, place, outside_atlas } = *action
-        && let Some((segment, bytes)) = cx.with_disk(NodeId(node), |disk| find(disk, place)).flatten()
-    {
+/// Flips the bits, if the log has their place.
+pub fn inflict<S: System>(hooks: &mut S::Hooks, cx: &mut Context<'_, S>, rot: Rot) {
+    let Rot { node, fault, key, bits, place, outside_atlas } = rot;
+    if let Some((segment, bytes)) = cx.with_disk(NodeId(node), |disk| find(disk, place)).flatten() {
         let what = DiskFault::RotIn { key, bits, segment, bytes: (bytes.start, bytes.end), outside_atlas };
         cx.inflict(hooks, NodeId(node), fault, what, outside_atlas);
     }
