@@ -179,7 +179,7 @@ mod tests {
     #[test]
     fn an_audit_is_no_code_of_the_engine() {
         let list = ["Lanes::audit", "Lanes::push"].map(
-            |item| json!({"id": item, "file": "raft/src/server/peers/lanes.rs", "line": 4, "mutator": "m", "item_path": item}),
+            |item| json!({"id": item, "file": "raft/src/server/queues/lanes.rs", "line": 4, "mutator": "m", "item_path": item}),
         );
         let mutants = sample(&json!(list).to_string(), "", |_| Ok(String::new())).expect("a list");
         assert_eq!(mutants.into_iter().map(|mutant| mutant.id).collect::<Vec<_>>(), ["Lanes::push"]);

@@ -145,7 +145,7 @@ pub(crate) struct Gossip {
     pub compare_at: Option<LogIndex>,
     /// An entry, and the fingerprint of the member's state there.
     pub sample: Option<(LogIndex, u64)>,
-    /// The number of voters by the member's settings (`server/handle/surplus.rs`).
+    /// The number of voters by the member's settings (`server/handle/maintenance/surplus.rs`).
     pub voters: Option<usize>,
 }
 

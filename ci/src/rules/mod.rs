@@ -14,6 +14,8 @@ pub mod determinism;
 
 pub mod directions;
 
+pub mod layers;
+
 pub mod systems;
 
 pub mod manifests;
@@ -47,6 +49,7 @@ const FILE_RULES: &[FileRule] = &[
     determinism::has_no_floats,
     directions::uses_allowed_crates,
     directions::depends_on_allowed_crates,
+    layers::uses_lower_layers,
     systems::knows_no_engine,
     manifests::inherits_lints,
     manifests::checks_overflow,

@@ -211,6 +211,22 @@ fn only_one_folder_of_the_simulator_knows_the_engine() {
 }
 
 #[test]
+fn no_module_uses_a_higher_layer() {
+    let rule = squall_ci::rules::layers::uses_lower_layers;
+    for (path, bad) in [
+        ("sim/core/src/world/effects.rs", "use crate::run::Run;"),
+        ("raft/src/server/env/mod.rs", "fn f() { super::native::now() }"),
+        ("raft/src/server/peers/peer.rs", "use crate::server::{env, handle};"),
+        ("raft/src/server/peers/peer.rs", "use super::super::handle;"),
+    ] {
+        assert_eq!(lines(rule, path, bad), [1], "{bad}");
+    }
+    for good in ["use crate::server::env::Env;", "use super::handle;", "pub use crate::server::handle::Raft;"] {
+        assert_eq!(lines(rule, "raft/src/server/peers/peer.rs", good), NONE, "{good}");
+    }
+}
+
+#[test]
 fn a_module_has_one_form() {
     let mixed = [("raft/src/core.rs", ""), ("raft/src/core/read.rs", ""), ("raft/src/store/mod.rs", "")];
     assert_eq!(

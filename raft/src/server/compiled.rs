@@ -2,20 +2,15 @@
 //!
 //! Generic code is generated in the crate that uses it, and the body of any `async fn` in the crate that polls it. But the compiler
 //! takes a function with `#[inline(never)]` from a dependency that has the same instance, at each level of optimisation. So every
-//! public call is a thin shell around such functions, which return [`Boxed`] futures. This file uses each of them once.
+//! public call is a thin shell around such functions, which return boxed futures. This file uses each of them once.
 //! Other environments get their own instances, and only of the calls that they use.
 //!
 //! Not here: the erased state machine ([`crate::applier::erased`]).
 
-use std::pin::Pin;
-
-/// A future whose code stays with the function that has made it.
-pub(super) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
-
 #[cfg(feature = "server")]
 #[expect(dead_code, reason = "the code behind a static is generated although nothing reads it")]
 mod instances {
-    use super::Boxed;
+    use crate::server::env::tasks::Boxed;
     use crate::applier::erased::AnyMachine;
     use crate::server::env::Env;
     use crate::server::network::Standard;

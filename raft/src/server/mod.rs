@@ -12,42 +12,50 @@
 //!
 //! Most programs need only [`handle`]. [`Server`] is the layer below it.
 
-// The way of a command: from a handle or a client, into a server, through its node, and to the peers.
+// Each module uses only those that are declared after it. `cargo tidy` checks that.
+
+mod compiled;
+
+// The path of a command: from a handle or a client, into a server, through its node, and to the peers.
 
 pub mod handle;
 
 pub mod cluster;
 
-pub mod client;
+mod listener;
 
 mod requests;
 
-mod shared_node;
-
 mod peers;
 
-// Connections, and the bytes on them.
+mod shared_node;
+
+mod queues;
+
+pub mod client;
+
+// The parts of a machine that can be replaced.
+
+pub mod network;
+
+pub mod native;
+
+pub mod stores;
+
+pub mod limits;
+
+pub mod files;
+
+// Connections, the bytes on them, and the interface to any machine.
 
 mod connecting;
 
 #[doc(hidden)]
 pub mod wire;
 
-// The machine, and its parts that can be replaced.
-
 pub mod env;
 
-pub mod native;
-
-pub mod network;
-
-pub mod files;
-
-pub mod stores;
-
-// Settings and figures.
-
-pub mod limits;
+// Plain values.
 
 #[doc(hidden)]
 pub mod pace;
@@ -56,7 +64,7 @@ pub mod stats;
 
 pub mod tap;
 
-mod compiled;
+mod halted;
 
 #[cfg(feature = "mutants")]
 #[doc(hidden)]
@@ -69,20 +77,20 @@ use std::sync::{Arc, Weak};
 use thiserror::Error;
 use tokio::sync::{Notify, Semaphore};
 
-use self::connecting::listener::{self, Acceptor};
-use self::connecting::places::Places;
 pub use self::connecting::{backoff, dialling, names};
-use self::env::tasks::Tasks;
+use self::env::tasks::{Tasks, within};
 use self::env::{Env, Listener as _};
+#[doc(hidden)]
+pub use self::halted::TooNew;
+pub use self::halted::{HaltCause, Halted};
+use self::limits::places::Places;
 use self::limits::{Limits, LimitsError};
-pub use self::peers::breaker;
+use self::listener::Acceptor;
 use self::peers::diagnosis::Diagnosis;
 use self::peers::roster::Roster;
-use self::requests::status::Profile;
+pub use self::queues::breaker;
 use self::shared_node::disk::run_disk;
-#[doc(hidden)]
-pub use self::shared_node::halted::TooNew;
-pub use self::shared_node::halted::{HaltCause, Halted};
+use self::shared_node::profile::Profile;
 use self::shared_node::{Parts, SharedNode};
 use self::stats::Stats;
 use self::tap::Tap;
@@ -384,12 +392,13 @@ async fn listen_at<E: Env>(env: &E, address: &str) -> Result<E::Listener, StartE
     }
 }
 
-/// Returns whether a future ended in time.
-async fn within<E: Env>(env: &E, span_ns: u64, future: impl Future<Output = ()>) -> bool {
-    tokio::select! {
-        biased;
-        () = future => true,
-        () = env.sleep_until(env.now().plus_ns(span_ns)) => false,
+impl Limits {
+    /// Checks these limits, the engine's settings, and the relations between both.
+    fn validate_with(&self, config: &crate::Config) -> Result<(), StartError> {
+        config.validate()?;
+        self.validate()?;
+        self.codec.validate()?;
+        Ok(self.codec.carry(&config.limits)?)
     }
 }
 

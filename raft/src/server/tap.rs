@@ -6,7 +6,7 @@
 //!
 //! Not here: the meaning of observations ([`crate::observation`]).
 
-use super::Halted;
+use super::halted::Halted;
 use crate::applier::StateMachine;
 use crate::node::Node;
 use crate::observation::Audience;

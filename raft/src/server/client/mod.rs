@@ -6,11 +6,13 @@
 //!
 //! Not here: the detection of a dead server (`pulse`). The other end: `requests/connection.rs`.
 
+pub(super) mod probe;
 mod pulse;
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex};
 
 use bytes::BytesMut;
@@ -21,7 +23,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use self::pulse::{Beat, Pulse};
 use super::connecting::backoff::Backoff;
-use super::connecting::bond::Bond;
+use super::connecting::cluster_pin::Bond;
 use super::connecting::dialling::{self, Handshake, Trouble};
 use super::env::tasks::lock;
 use super::env::{Env, Task as _};

@@ -8,17 +8,16 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::errand::{Errand, Verdict};
 use super::member::{Attempts, Link, Member};
+use super::retry::{Errand, Verdict};
 use super::{ClusterClient, Failure, Standing};
 use crate::core::handover::HandoverError;
 use crate::membership::{Change, ChangeError, Configuration};
 use crate::node::request::{Refused, Reply, Request};
-use crate::server::compiled::Boxed;
+use crate::server::client::probe::{Found, Invitation, probe};
 use crate::server::connecting::backoff::Backoff;
-use crate::server::connecting::probe::{Found, Invitation, probe};
 use crate::server::env::Env;
-use crate::server::env::tasks::lock;
+use crate::server::env::tasks::{Boxed, lock};
 use crate::server::requests::status::NO_SESSION;
 use crate::status::{self, Status};
 use crate::types::{LocalTime, LogId, LogIndex, NodeId};

@@ -1,14 +1,14 @@
 //! Commands that only the client's own member may append.
 //!
 //! Such a command is repeated only after a refusal. Its answer is lost only with the leadership, and no other member may be asked.
-//! Not here: the check of the fence (`requests/fence.rs`).
+//! Not here: the check of the fence (`queues/fence.rs`).
 
-use super::errand::{Errand, Verdict};
 use super::member::{Attempts, Link, Member};
+use super::retry::{Errand, Verdict};
 use super::{BUSY, ClientState, ClusterClient, Failure, Standing};
 use crate::node::request::{Refused, Reply, Request};
 use crate::server::env::Env;
-use crate::server::requests::fence::Fence;
+use crate::server::queues::fence::Fence;
 use crate::types::{LocalTime, Term};
 
 /// The pause before a busy leader is asked again.

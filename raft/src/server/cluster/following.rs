@@ -1,6 +1,6 @@
 //! A client that learns the members from the cluster, and follows them when they change or move.
 //!
-//! Not here: the question to an address (`server/connecting/probe.rs`).
+//! Not here: the question to an address (`server/client/probe.rs`).
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -9,12 +9,12 @@ use std::sync::{Arc, Weak};
 use super::member::{Link, Local, Member};
 use super::{ClientState, ClusterClient, Failure, SESSIONS_MAX};
 use crate::scale::Scale;
-use crate::server::client::Options;
-use crate::server::compiled::Boxed;
-use crate::server::connecting::bond::{self, Bond};
-use crate::server::connecting::probe::{self, Needed, Question, Sighting};
+use crate::server::client::probe::{Needed, Question, Sighting};
+use crate::server::client::{Options, probe};
+use crate::server::connecting::cluster_pin;
+use crate::server::connecting::cluster_pin::Bond;
 use crate::server::env::Env;
-use crate::server::env::tasks::lock;
+use crate::server::env::tasks::{Boxed, lock};
 use crate::server::pace::Pace;
 use crate::status::Status;
 use crate::types::NodeId;
@@ -71,7 +71,7 @@ impl<E: Env> ClusterClient<E> {
     /// A client of the one cluster that has answered.
     pub(in crate::server) fn of_sightings(env: &E, seen: &[Sighting], bond: Bond) -> Result<Self, String> {
         let answers = probe::answers(seen);
-        if let Some(split) = bond::split(&answers) {
+        if let Some(split) = cluster_pin::split(&answers) {
             return Err(format!("{split}; give the addresses of one cluster only"));
         }
         let Some((reached, status)) = probe::best(&answers) else {
@@ -87,8 +87,11 @@ impl<E: Env> ClusterClient<E> {
         entrances.dedup();
         let bond = Arc::new(bond.through(entrances));
         status.origin.into_iter().for_each(|origin| _ = bond.origin.set(origin));
-        let first =
-            Member::connect(env, Options::new(status.cluster, status.id, bond::address_of(status).unwrap_or(reached)), &bond);
+        let first = Member::connect(
+            env,
+            Options::new(status.cluster, status.id, cluster_pin::address_of(status).unwrap_or(reached)),
+            &bond,
+        );
         let client = Self::of_members(env.clone(), bond, vec![first], SESSIONS_MAX);
         client.shared.follow(status, Some(reached));
         Ok(client)
@@ -213,7 +216,7 @@ impl<E: Env> ClientState<E> {
         let members = lock(&self.members);
         let (Ok(card), Ok(status), Some(first)) = (&seen.card, seen.status(), members.first()) else { return false };
         let is_known = |node| members.iter().any(|member| member.options.node == node);
-        bond::is_kin(first.options.cluster, self.bond.origin.get().copied(), is_known, status)
+        cluster_pin::is_kin(first.options.cluster, self.bond.origin.get().copied(), is_known, status)
             && self.bond.admits(card.node, card.boot, &card.told)
     }
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use crate::node::request::{Reply, Request};
 use crate::server::client::{Client, Options, Pending, Unanswered};
-use crate::server::compiled::Boxed;
-use crate::server::connecting::bond::Bond;
+use crate::server::connecting::cluster_pin::Bond;
 use crate::server::connecting::dialling::Trouble;
 use crate::server::env::Env;
-use crate::server::requests::fence::Fence;
+use crate::server::env::tasks::Boxed;
+use crate::server::queues::fence::Fence;
 use crate::types::NodeId;
 
 /// Hands a request to a server in this process. Returns `None` if that server has ended.

@@ -51,7 +51,7 @@
 
 mod admin;
 
-mod errand;
+mod retry;
 
 mod fenced;
 
@@ -63,7 +63,7 @@ mod reading;
 
 mod route;
 
-mod tip;
+mod wait_applied;
 
 mod window;
 
@@ -78,22 +78,21 @@ use thiserror::Error;
 use tokio::sync::{Notify, Semaphore, oneshot};
 
 pub use self::admin::{Campaign, Snapshot, Who};
-use self::errand::{Errand, Verdict};
 pub use self::following::Addresses;
 use self::member::{Attempts, Link, Member};
 pub use self::reading::Reading;
+use self::retry::{Errand, Verdict};
 use self::route::{Next, Route};
-use self::tip::Tip;
+use self::wait_applied::Tip;
 use self::window::{NoNumber, Number, Window};
 use super::Halted;
 use super::client::Options;
-use super::compiled::Boxed;
-use super::connecting::bond::Bond;
+use super::connecting::cluster_pin::Bond;
 use super::connecting::dialling::Trouble;
 use super::env::Env;
-use super::env::tasks::lock;
+use super::env::tasks::{Boxed, lock};
 use super::pace::Pace;
-use super::requests::fence::Fence;
+use super::queues::fence::Fence;
 use crate::core::handover::HandoverError;
 use crate::membership::ChangeError;
 use crate::node::request::{Refused, Reply, Request};

@@ -11,9 +11,8 @@ use super::member::Link;
 use super::{Attempts, ClientState, ClusterClient, Failure};
 use crate::node::request::{Refused, Reply, Request};
 use crate::server::client::Unanswered;
-use crate::server::compiled::Boxed;
 use crate::server::env::Env;
-use crate::server::env::tasks::lock;
+use crate::server::env::tasks::{Boxed, lock};
 use crate::types::{LocalTime, LogIndex};
 
 /// The pause after all members have been asked in vain.

@@ -4,7 +4,7 @@
 //! searches for it and the others wait for the result. So members that are down, or that are electing a leader, are not
 //! overloaded, even by many requests.
 //!
-//! Not here: the meaning of an answer for the caller ([`super::errand`]).
+//! Not here: the meaning of an answer for the caller ([`super::retry`]).
 
 use crate::node::request::{Refused, Reply};
 use crate::server::client::Unanswered;

@@ -15,7 +15,7 @@ use std::task::Poll;
 use thiserror::Error;
 
 use crate::server::env::Env;
-use crate::server::network::Denial;
+use crate::server::env::denial::Denial;
 use crate::types::LocalTime;
 
 /// The longest time before the next address is tried.
@@ -148,7 +148,7 @@ pub(in crate::server) async fn look_up<E: Env>(env: &E, name: &str, span_ns: u64
 }
 
 /// Like [`reach`], for addresses that were looked up.
-pub(super) async fn reach_among<E, T, G>(
+pub(in crate::server) async fn reach_among<E, T, G>(
     env: &E,
     addresses: Vec<String>,
     span_ns: u64,

@@ -1,10 +1,6 @@
-//! The beginning of a connection: listening, dialling, the handshake, and the question who is at an address.
+//! The outgoing side of a connection: name resolution, dialling and backoff.
 //!
-//! Not here: its later traffic ([`super::peers`], [`super::requests`]), and the byte streams ([`super::network`]).
-
-pub(super) mod listener;
-
-pub(super) mod handshake;
+//! Not here: incoming connections ([`super::listener`]), later traffic ([`super::peers`], [`super::requests`]), and the byte streams ([`super::network`]).
 
 pub mod dialling;
 
@@ -12,10 +8,4 @@ pub mod names;
 
 pub mod backoff;
 
-pub(super) mod places;
-
-pub(super) mod probe;
-
-pub(super) mod responder;
-
-pub(super) mod bond;
+pub(super) mod cluster_pin;

@@ -7,6 +7,10 @@
 //! Futures of an `Env` are polled by any task of the server and may be dropped at any time.
 //! Read next: [`super::limits`].
 
+pub(super) mod denial;
+pub(super) mod os;
+pub(super) mod peers_file;
+pub(super) mod rights;
 pub(super) mod tasks;
 
 use std::future::Future;
@@ -18,8 +22,8 @@ use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::files::PeersPlace;
-use super::network::Role;
+use self::peers_file::PeersPlace;
+use self::rights::Role;
 use crate::process::{DiskError, DiskOp, DiskReply};
 use crate::store::log_store::{LogOp, LogReply};
 use crate::types::{ClusterId, LocalTime};
@@ -38,7 +42,7 @@ pub trait Env: Clone + Send + Sync + 'static {
 
     /// The time since 1970. It only dates a restore. The default is the clock of the operating system.
     fn wall_time(&self) -> Duration {
-        super::native::wall_time()
+        os::wall_time()
     }
 
     /// Ends when the clock shows at least `at`. Polling it often is cheap. Dropping it cancels the alarm.

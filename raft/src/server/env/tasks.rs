@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::future::Future;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::Notify;
@@ -133,4 +134,16 @@ impl<E: Env> Tasks<E> {
 /// is a few moves.
 pub(in crate::server) fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// A future whose code stays with the function that has made it.
+pub(in crate::server) type Boxed<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// Returns whether a future ended in time.
+pub(in crate::server) async fn within<E: Env>(env: &E, span_ns: u64, future: impl Future<Output = ()>) -> bool {
+    tokio::select! {
+        biased;
+        () = future => true,
+        () = env.sleep_until(env.now().plus_ns(span_ns)) => false,
+    }
 }

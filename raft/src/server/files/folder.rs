@@ -204,7 +204,7 @@ fn make(path: &Path) -> Result<(), OpenError> {
     Err(OpenError::NotAFolder { path: blocked.to_owned(), found })
 }
 
-pub(super) fn open_folder(path: &Path) -> Result<File, Failure> {
+pub(in crate::server) fn open_folder(path: &Path) -> Result<File, Failure> {
     File::open(path).map_err(failed(path, "opened"))
 }
 
@@ -322,7 +322,7 @@ fn name_anew(folder: &Path, log: &Path) -> Result<(), OpenError> {
 }
 
 /// Makes the path to this folder durable. Some folders above it may be new, made by this start or by one that was killed.
-pub(super) fn sync_above(folder: &Path) -> Result<(), Failure> {
+pub(in crate::server) fn sync_above(folder: &Path) -> Result<(), Failure> {
     for above in above_on_its_file_system(folder)? {
         match File::open(above).and_then(|above| above.sync_all()) {
             Ok(()) => {}

@@ -13,7 +13,7 @@
 //!
 //! Read next: the modules in the order of their declaration.
 
-mod folder;
+pub(super) mod folder;
 
 // Shared with `squallctl`.
 #[doc(hidden)]
@@ -25,7 +25,7 @@ mod direct;
 
 mod open;
 
-mod real;
+pub(super) mod real;
 
 mod recorder;
 
@@ -33,7 +33,7 @@ mod place;
 
 mod peers;
 
-mod snapshots;
+pub(super) mod work_thread;
 
 #[cfg(test)]
 mod tests;
@@ -46,14 +46,14 @@ pub use folder::{Folder, OpenError};
 pub(super) use leaving::{Leaving, wait_for};
 pub(super) use peers::PeersFile;
 #[doc(hidden)]
-pub use peers::PeersPlace;
-#[doc(hidden)]
 pub use place::{Held, Place, ReadOnly};
 pub use real::Files;
 #[doc(hidden)]
 pub use recorder::{Executed, Recorder};
-pub use snapshots::FolderSnapshots;
 
+#[doc(hidden)]
+pub use super::env::peers_file::PeersPlace;
+pub use super::stores::folder_snapshots::FolderSnapshots;
 use crate::process::{DiskError, DiskOp, DiskReply};
 
 /// The most files that a folder has open at the same time: the idle ones, one or two that wait for a sync, the folder and
@@ -112,6 +112,6 @@ impl From<Failure> for io::Error {
 }
 
 /// Turns an error of the operating system into a [`Failure`], for `map_err`.
-fn failed(path: &Path, doing: &'static str) -> impl FnOnce(io::Error) -> Failure {
+pub(in crate::server) fn failed(path: &Path, doing: &'static str) -> impl FnOnce(io::Error) -> Failure {
     move |source| Failure { path: path.to_owned(), doing, source }
 }

@@ -12,8 +12,9 @@ use std::sync::Arc;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
+use super::work_thread::WorkThread;
 use crate::membership::is_address;
-use crate::server::native::work_thread::WorkThread;
+use crate::server::env::peers_file::PeersPlace;
 use crate::status::Status;
 use crate::types::NodeId;
 
@@ -23,18 +24,6 @@ const HEAD: &str = "# One member on each line: its id and its address. If member
                     # addresses here. A running member reads this file each second. It does not change who is a member.\n";
 
 type Addresses = BTreeMap<NodeId, String>;
-
-/// The place of the file: a real folder, or a simulator's.
-pub trait PeersPlace: Send + Sync {
-    /// The path for messages.
-    fn path(&self) -> &Path;
-    /// Reads the whole file.
-    fn read(&self) -> io::Result<Vec<u8>>;
-    /// Replaces the file atomically.
-    fn replace(&self, text: String) -> io::Result<()>;
-    /// Begins work that may block on the file.
-    fn begin(&self, work: Box<dyn FnOnce() + Send>);
-}
 
 /// The file has a thread of its own, because the disk may stall.
 struct InFolder(PathBuf, WorkThread);

@@ -242,7 +242,7 @@ impl Disk for Files {
 }
 
 /// All entries of a folder, including those that are no files. The store decides whether they matter.
-pub(super) fn list(folder: &Path) -> io::Result<Vec<(FileName, u64)>> {
+pub(in crate::server) fn list(folder: &Path) -> io::Result<Vec<(FileName, u64)>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(folder)? {
         let entry = entry?;

@@ -1,6 +1,6 @@
 //! The settings of a handle.
 //!
-//! Not here: what a start does with them ([`super::starting`]).
+//! Not here: what a start does with them ([`super::start`]).
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,8 +11,8 @@ use std::time::Duration;
 use thiserror::Error;
 
 use super::driver::{Launcher, OwnTap, launcher};
-use super::type_name::{UNNAMED, name_of};
 use super::typed::Typed;
+use super::typed::type_name::{UNNAMED, name_of};
 use super::{Machine, Raft, Raw, Replicated, Role, nanos};
 use crate::applier::StateMachine;
 use crate::applier::erased::AnyMachine;
@@ -97,7 +97,7 @@ pub(super) struct Parts {
 /// The settings that hold in any environment.
 pub(super) struct Settings {
     pub machine: String,
-    /// The [former name](super::type_name) of the state machine.
+    /// The [former name](super::typed::type_name) of the state machine.
     pub former_machine: Option<String>,
     pub name: Option<String>,
     pub listen: String,

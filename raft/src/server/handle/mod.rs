@@ -3,39 +3,30 @@
 //! [`Raft`] is a [`Server`](super::Server) and a [`ClusterClient`] whose own member is a direct link. So sessions, repetitions and the search for
 //! the leader are those of every other client. It touches the outside through [`Env`] only, and a simulator can run it.
 //!
-//! Read next: `machine` has the traits and `typed` adapts them, `builder` and `starting` begin a member, `finding` and `joining` bring it into its
-//! cluster, and `record` remembers that. `reading` serves reads, `events` tells what happens, and `upkeep` keeps addresses right.
-//! `untyped` is the handle without the type of its state machine, and `driver` is its server.
-//! `succession` chooses the member that a new one replaces, and `removal` tells that member.
+//! | job | modules |
+//! | --- | --- |
+//! | a user's types | `machine` has the traits, `typed` adapts them to bytes, and `encoding` encodes values |
+//! | a start | `builder` has the settings, `bootstrap` finds the cluster, `start` boots and joins, and `record` remembers that |
+//! | calls | this file, `reads`, `events` and `backup` |
+//! | background work | `maintenance` follows the membership, `survey` compares members, and `health` reports problems |
+//! | type erasure | `untyped` is the handle without its state machine's type, and `driver` is its server |
 
 mod backup;
-mod backup_source;
+mod bootstrap;
 mod builder;
-mod census;
 mod driver;
 pub(crate) mod encoding;
-mod epoch;
 mod events;
-mod finding;
 mod health;
-mod joining;
 mod machine;
-#[cfg(feature = "metrics")]
-mod metrics;
-mod patience;
-mod read_queue;
-mod reading;
+mod maintenance;
+mod progress_timeout;
+mod reads;
 mod record;
-mod removal;
-mod rivals;
-mod starting;
-mod succession;
-mod surplus;
+mod start;
 mod survey;
-mod type_name;
 mod typed;
 mod untyped;
-mod upkeep;
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -51,13 +42,13 @@ pub use self::builder::{BuildError, Builder};
 pub use self::encoding::sorting::{MapOrder, is_hashed, rust_name, sort_hashed};
 pub use self::events::{Event, Leadership, Leaderships, Observer, Overflow};
 pub use self::machine::{Machine, Raw, Replicated};
-pub use self::reading::Consistency;
+pub use self::reads::Consistency;
 use self::typed::calls::Call;
 use self::untyped::{Inner, Untyped};
 use super::cluster::{Campaign, ClusterClient, Failure, Snapshot, Who};
 use super::env::Env;
 use super::network::Standard;
-pub use super::requests::space::Space;
+pub use super::shared_node::space::Space;
 use super::stats::Stats;
 use crate::membership::Change;
 use crate::node::request::Refused;

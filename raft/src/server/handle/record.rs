@@ -5,7 +5,7 @@
 //! | `member` | the magic `SQUALLMB`, the CRC-32C of the rest, and the fields of [`Record`]; a later release may add fields |
 //! | `member-next` | the same, while it is written |
 //! | `member-joined` | empty until the member has joined. From then on, a start changes no roles. From byte 4 on: the cluster's version (`survey`) |
-//! | `member-copied` | empty. It exists from a meeting with a [copy](super::rivals) of the folder until no copy is left |
+//! | `member-copied` | empty. It exists from a meeting with a [copy](super::bootstrap::split_detection) of the folder until no copy is left |
 //!
 //! The log ignores files with such names. Not here: the addresses that an operator edits (`server/files/peers.rs`).
 
@@ -42,7 +42,7 @@ pub(super) struct Record {
     /// The members by which it acts until its log names others, and their addresses.
     pub first: Configuration,
     pub peers: BTreeMap<NodeId, String>,
-    /// The [origin](crate::server::connecting::bond) of the cluster. A restored folder gets it at its first start.
+    /// The [origin](crate::server::connecting::cluster_pin) of the cluster. A restored folder gets it at its first start.
     pub origin: Option<u64>,
     /// The voters that a start waits for until the member has joined.
     pub voters: usize,

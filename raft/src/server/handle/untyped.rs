@@ -10,17 +10,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::Space;
 use super::driver::{AnyNode, AnyServer, downcast};
 use super::events::{Ending, Hub};
-use super::read_queue::ReadQueue;
+use super::reads::queue::ReadQueue;
 use super::survey::{Board, Surveyed};
-use super::{Raft, Replicated};
+use super::{Raft, Replicated, Space};
 use crate::applier::{Epoch, StateMachine as _};
 use crate::scale::Scale;
 use crate::server::cluster::{ClusterClient, Failure, Standing};
-use crate::server::compiled::Boxed;
-use crate::server::env::tasks::lock;
+use crate::server::env::tasks::{Boxed, lock};
 use crate::server::env::{Env, Task as _};
 use crate::server::stats::Stats;
 use crate::status::Status;

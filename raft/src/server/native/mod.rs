@@ -4,8 +4,6 @@
 
 pub(super) mod disk_thread;
 
-pub(super) mod work_thread;
-
 pub(super) mod descriptors;
 
 use std::io;
@@ -20,13 +18,12 @@ use tokio::task::AbortHandle;
 
 use self::descriptors::Kept;
 use self::disk_thread::DiskThread;
-use self::work_thread::WorkThread;
-use super::compiled::Boxed;
 use super::connecting::dialling;
 use super::connecting::names::Names;
-use super::env::tasks::lock;
-use super::env::{AboutDisk, DiskUsage, Env, Listener, Task};
+use super::env::tasks::{Boxed, lock};
+use super::env::{AboutDisk, DiskUsage, Env, Listener, Task, os};
 use super::files::Files;
+use super::files::work_thread::WorkThread;
 use super::stores::{LogOp, LogReply, LogStore, MemDisk, SnapshotStore};
 use crate::process::{DiskError, DiskOp, DiskReply};
 use crate::types::{ClusterId, LocalTime};
@@ -259,17 +256,8 @@ impl Env for Native {
     }
 
     fn entropy(&self) -> u64 {
-        use std::hash::{BuildHasher as _, Hasher as _};
-        #[expect(clippy::disallowed_types, reason = "production draws from the operating system; simulations have their own Env")]
-        let state = std::hash::RandomState::new();
-        state.build_hasher().finish()
+        os::entropy()
     }
-}
-
-/// See [`Env::wall_time`].
-#[expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "simulations have their own Env")]
-pub(super) fn wall_time() -> Duration {
-    std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default()
 }
 
 async fn connect(at: SocketAddr) -> io::Result<TcpStream> {

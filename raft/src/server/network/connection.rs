@@ -11,7 +11,7 @@ use std::task::{Context, Poll};
 use bytes::{Buf as _, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 
-use super::rights::Identity;
+use crate::server::env::rights::Identity;
 use crate::server::native::descriptors;
 
 /// The least room for one read of [`Connection::peek`]. Raft's handshake fits in it.

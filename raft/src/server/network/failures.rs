@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 use std::sync::Mutex;
 
-use super::denial::Denial;
+use crate::server::env::denial::Denial;
 use crate::server::env::tasks::lock;
 use crate::types::{LocalTime, NodeId};
 

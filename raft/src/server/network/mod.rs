@@ -14,10 +14,6 @@
 
 mod connection;
 
-mod rights;
-
-mod denial;
-
 mod standard;
 
 mod tcp;
@@ -40,15 +36,15 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 pub use self::connection::{Connection, Stream};
-pub use self::denial::{Denial, Flaw};
 pub use self::memory::MemNetwork;
-pub use self::rights::{Identity, Role};
 pub use self::shared_port::{OtherProtocol, SharedPort};
 pub use self::standard::Standard;
 pub use self::tcp::Tcp;
 #[cfg(feature = "tls")]
 pub use self::tls::{Tls, TlsError, TlsMode};
 pub use self::tunnel::Tunnel;
+pub use super::env::denial::{Denial, Flaw};
+pub use super::env::rights::{Identity, Role};
 
 /// The future of a network's operation. It may be dropped at any time.
 pub type Operation<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;

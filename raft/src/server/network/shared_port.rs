@@ -10,8 +10,8 @@ use std::io::{self, ErrorKind};
 use tokio::sync::mpsc;
 
 use super::backlog::BACKLOG;
-use super::denial::{PROTOCOL, TLS_HANDSHAKE};
 use super::{Accept, Connection, Denial, Network, Operation};
+use crate::server::env::denial::{PROTOCOL, TLS_HANDSHAKE};
 use crate::server::wire::frame::MAGIC;
 
 /// The length of a TLS record's header. Its last two bytes are the length of the rest.

@@ -12,13 +12,13 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
-use super::lanes::Lanes;
+use super::handshake::Identified;
 use crate::applier::StateMachine;
 use crate::message::Message;
 use crate::process::{Input, Label as _, Lane};
-use crate::server::connecting::handshake::Identified;
 use crate::server::env::Env;
 use crate::server::env::tasks::Tasks;
+use crate::server::queues::lanes::Lanes;
 use crate::server::shared_node::SharedNode;
 use crate::server::stats::add;
 use crate::server::wire::codec::{self, Incoming, Parts, Receiver};

@@ -10,8 +10,6 @@ pub(super) mod peer;
 
 mod connection;
 
-pub(super) mod lanes;
-
-pub mod breaker;
-
 pub(super) mod diagnosis;
+
+pub(super) mod handshake;

@@ -14,7 +14,7 @@
 //!
 //! A peer that dials again has lost the present connection. So a newer connection always replaces an older one of the same side.
 //!
-//! Not here: the messages on the connection ([`super::connection`]), and who may connect ([`crate::server::connecting::listener`]).
+//! Not here: the messages on the connection ([`super::connection`]), and who may connect ([`crate::server::listener`]).
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -23,13 +23,14 @@ use tokio::sync::Notify;
 
 use super::addresses::Addresses;
 use super::connection::{self, Link};
-use super::lanes::Lanes;
+use super::handshake;
+use super::handshake::Identified;
 use crate::applier::StateMachine;
 use crate::server::connecting::backoff::Backoff;
 use crate::server::connecting::dialling::{self, Handshake, Trouble};
-use crate::server::connecting::handshake::{self, Identified};
 use crate::server::env::Env;
 use crate::server::env::tasks::{Tasks, lock};
+use crate::server::queues::lanes::Lanes;
 use crate::server::shared_node::SharedNode;
 use crate::server::shared_node::report::Outage;
 use crate::server::stats::add;

@@ -3,7 +3,7 @@
 //! A place for the answer is reserved before the next request is read. So a client that sends requests and reads no
 //! answers is not read any more, and no queue grows. Requests that arrive together are handed to the node together.
 //!
-//! Not here: how answers are sent ([`super::answers`]), how the state machine treats sessions ([`crate::applier`]). The
+//! Not here: how answers are sent ([`crate::server::queues::answers`]), how the state machine treats sessions ([`crate::applier`]). The
 //! other end: [`crate::server::client`].
 
 use std::sync::Arc;
@@ -13,12 +13,12 @@ use tokio::sync::mpsc::error::SendError;
 use tokio::sync::mpsc::{self, OwnedPermit};
 use tokio::sync::{Notify, OwnedSemaphorePermit};
 
-use super::answers::{self, Answer, Numbered, ReplyTo};
 use crate::applier::StateMachine;
 use crate::node::request::{Refused, Reply};
-use crate::server::connecting::handshake::Identified;
 use crate::server::env::Env;
 use crate::server::env::tasks::Tasks;
+use crate::server::peers::handshake::Identified;
+use crate::server::queues::answers::{Answer, Numbered, ReplyTo};
 use crate::server::shared_node::SharedNode;
 use crate::server::stats::add;
 use crate::server::wire::codec::Incoming;
@@ -43,7 +43,7 @@ pub(in crate::server) async fn serve<S, E>(
     let (share, pinged) = (shared.room.share(), Arc::new(Notify::new()));
     let is_older = !receiver.abilities().reads_second_format;
     // Not owned by the reader: after it has ended, the accepted requests are still answered.
-    tasks.spawn(answers::send_all(Arc::clone(&shared), place, write_half, waiting, Arc::clone(&pinged), is_older));
+    tasks.spawn(super::writer::send_all(Arc::clone(&shared), place, write_half, waiting, Arc::clone(&pinged), is_older));
     let (env, idle_ns) = (shared.env.clone(), shared.limits.session_idle_ns);
     let mut idle = Idle::new(env.now(), idle_ns);
     let mut silence = std::pin::pin!(env.sleep_until(idle.doubted_at()));

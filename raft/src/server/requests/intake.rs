@@ -1,19 +1,19 @@
 //! The entrance for every request, of a remote client or of this process. Requests that pass the checks go to the node in batches.
 //!
-//! Read next: [`super::status`] and [`super::gate`], which see each request first.
+//! Read next: [`super::status`] and [`crate::server::shared_node::gate`], which see each request first.
 
 use std::future::poll_fn;
 use std::task::Poll;
 
-use super::answers::{Answer, ReplyTo};
-use super::fence::take_fenced;
-use super::waiting::Asked;
 use crate::applier::StateMachine;
 use crate::membership::ChangeError;
 use crate::node::Node;
 use crate::node::request::{Refused, Reply, Request};
 use crate::process::{Input, RequestId};
 use crate::server::env::Env;
+use crate::server::queues::answers::{Answer, ReplyTo};
+use crate::server::queues::fence::take_fenced;
+use crate::server::queues::waiting::Asked;
 use crate::server::shared_node::{NodeState, SharedNode};
 use crate::server::stats::add;
 use crate::types::NodeId;

@@ -1,9 +1,11 @@
-//! The way of a request through a server, up to the node and back.
+//! The path of a request through a server, up to the node and back.
 //!
-//! `connection` reads it from a client and checks the client's rights. `intake` accepts it, also from this process. `status` answers
-//! those that need no log, and `gate` refuses commands that a member could not read. The others are `waiting` until the node is
-//! free. `fence` then refuses those that need a leadership which is over. `answers` carries the results back that are `due`.
-//! `newcomers` refuses to add a program that is too old, and `exports` serves backups during an upgrade.
+//! 1. `connection` reads it from a client, and checks the client's rights.
+//! 2. `intake` accepts it, also from this process.
+//! 3. `status` answers it if it needs no log.
+//! 4. `admission` refuses a command that a member could not read, and `newcomers` a new member that is too old.
+//! 5. It waits in the [queues](super::queues) until the node is free.
+//! 6. `writer` sends the response.
 //!
 //! Not here: the node's own checks (`node/intake.rs`), and the state machine's work ([`super::shared_node`]).
 
@@ -13,20 +15,8 @@ mod intake;
 
 pub(super) mod status;
 
-pub(super) mod gate;
+mod admission;
 
-pub(super) mod waiting;
+mod writer;
 
 mod newcomers;
-
-mod exports;
-
-pub(super) mod fence;
-
-pub(super) mod answers;
-
-pub(super) mod due;
-
-pub(super) mod progress;
-
-pub(super) mod space;

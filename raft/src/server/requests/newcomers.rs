@@ -3,15 +3,15 @@
 //! The leader asks the node, because an old program may also have an old release of Squall. A node that tells no version is added,
 //! and halts at the first data that it cannot read.
 
-use super::answers::{Answer, ReplyTo};
-use super::waiting::Asked;
 use crate::applier::StateMachine;
 use crate::membership::Change;
 use crate::node::request::{Refused, Reply, Request};
 use crate::scale::Scale;
+use crate::server::client::probe::member_at;
 use crate::server::connecting::dialling::in_time;
-use crate::server::connecting::probe::member_at;
 use crate::server::env::Env;
+use crate::server::queues::answers::{Answer, ReplyTo};
+use crate::server::queues::waiting::Asked;
 use crate::server::shared_node::SharedNode;
 use crate::types::{ClusterId, LogIndex, NodeId};
 

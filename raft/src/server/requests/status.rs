@@ -3,27 +3,22 @@
 //!
 //! Not here: the node's part of a status (`node/status.rs`).
 
-use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
-use tokio::sync::Semaphore;
 
-use super::answers::{Answer, ReplyTo};
-use super::exports::Exports;
-use super::gate::Gate;
-use super::space::Space;
-use super::waiting::Asked;
 use crate::applier::StateMachine;
 use crate::membership::is_address;
 use crate::node::request::{Refused, Reply, Request};
 use crate::observation::Observation;
 use crate::process::{DiskOp, DiskReply};
-use crate::scale::Scale;
 use crate::server::env::Env;
 use crate::server::env::tasks::lock;
-use crate::server::peers::breaker::State;
+use crate::server::queues::answers::{Answer, ReplyTo};
+use crate::server::queues::breaker::State;
+use crate::server::queues::waiting::Asked;
 use crate::server::shared_node::SharedNode;
+use crate::server::shared_node::gate::Gate;
 use crate::status::{Breaker, Problem, ProblemKind, Status};
 use crate::store::snapshot::file_name;
 use crate::types::{LogId, LogIndex, NodeId, SessionId};
@@ -31,62 +26,11 @@ use crate::types::{LogId, LogIndex, NodeId, SessionId};
 /// The length of a piece of a backup.
 const PIECE_BYTES: u64 = 512 << 10;
 
-/// The bound of the queue of reads for backups. Each backup has one read in flight.
-const BACKUP_READS_MAX: usize = 64;
-
 /// The longest wait for an entry. The client then asks another member, because this one may be cut off.
 const WAIT_NS: u64 = 250_000_000;
 
 /// The session of a barrier. No session has this id, so its command passes through the log and has no effect.
 pub(in crate::server) const NO_SESSION: SessionId = SessionId(0);
-
-/// The address and the origin of a copy of this member that has called.
-type CopyCall = (String, Option<u64>);
-
-/// The facts that a [handle](crate::server::handle) adds to the settings of its server.
-#[derive(Clone, Debug, Default)]
-pub(in crate::server) struct Profile {
-    pub name: Option<String>,
-    pub machine: Option<String>,
-    /// The address at which the others reach this member. Its handshakes tell it.
-    pub address: Option<String>,
-    /// See [`Status::origin`].
-    pub origin: Option<u64>,
-    /// See [`Status::start`].
-    pub start: Option<u64>,
-    /// A digest of the list of `join`. Its handshakes tell it.
-    pub list: Option<u64>,
-    /// The server fills it in. Its handshakes tell it to clients.
-    pub scale: Scale,
-    /// See [`Builder::voters`](crate::Builder::voters).
-    pub voters: Option<usize>,
-    pub exports: Arc<Mutex<Exports>>,
-    pub copy: Arc<Mutex<Option<CopyCall>>>,
-    pub gate: Option<Arc<dyn Gate>>,
-    pub space: Option<Arc<dyn Space>>,
-    /// True if there was no room for the last entries or the last snapshot of a leader.
-    pub lacks_room: Arc<AtomicBool>,
-    /// True while the state machine of a restored cluster has not learned of that.
-    pub awaits_epoch: Arc<AtomicBool>,
-    /// True if queries of clients run beside the node, as commands do.
-    pub has_slow_queries: bool,
-    /// See [`Node::snapshot_in_proportion`](crate::node::Node::snapshot_in_proportion).
-    pub snapshots_in_proportion: bool,
-    /// The most bytes of the entries that trail a snapshot's file.
-    pub trailing_bytes: Option<u64>,
-}
-
-/// The queue of reads for backups. They take turns, so that a backup on a fast link starves no other one.
-pub(in crate::server) struct BackupReads {
-    places: Arc<Semaphore>,
-    turn: Semaphore,
-}
-
-impl Default for BackupReads {
-    fn default() -> Self {
-        Self { places: Arc::new(Semaphore::new(BACKUP_READS_MAX)), turn: Semaphore::new(1) }
-    }
-}
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Answers a request that does not go to the node. Returns any other one.

@@ -2,7 +2,7 @@
 //!
 //! There is no inbox. The task that read a message, finished a disk operation or saw a deadline pass takes the lock
 //! itself. So nothing queues in front of the node, and back-pressure is that of the stream. Only clients' requests queue
-//! while the lock is taken. The next task that gets the lock hands them over together ([`super::requests::waiting`]).
+//! while the lock is taken. The next task that gets the lock hands them over together ([`super::queues::waiting`]).
 //!
 //! All effects are carried out under the lock and in their order, and none of them waits. A message goes into a peer's
 //! lane, and an operation into the disk's queue. An answer goes into a place that was reserved before the request was accepted.
@@ -19,9 +19,15 @@ mod storing;
 
 mod stopping;
 
-pub(super) mod halted;
-
 pub(super) mod report;
+
+pub(super) mod profile;
+
+pub(super) mod gate;
+
+pub(super) mod space;
+
+pub(super) mod exports;
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -32,15 +38,15 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Notify, Semaphore, mpsc};
 
 use self::applying::words_of;
-use self::halted::Halted;
+use self::profile::{BackupReads, Profile};
 use self::report::{Leadership, News, Span};
 use super::env::{AboutDisk, Env};
+use super::halted::Halted;
 use super::limits::Limits;
-use super::peers::lanes::Lanes;
-use super::requests::answers::{Answer, ReplyTo, Room};
-use super::requests::progress::Progress;
-use super::requests::status::{BackupReads, Profile};
-use super::requests::waiting::Waiting;
+use super::queues::answers::{Answer, ReplyTo, Room};
+use super::queues::lanes::Lanes;
+use super::queues::progress::Progress;
+use super::queues::waiting::Waiting;
 use super::stats::Counters;
 use super::tap::Tap;
 use super::wire::codec::{KINDS_AT_FIRST, KINDS_WITH_CHANGES, KINDS_WITH_DETAILS, KINDS_WITH_GREETINGS, KINDS_WITH_WITNESSES};

@@ -1,7 +1,7 @@
 //! Answers to queries, which take turns with commands at the state machine.
 //!
 //! Consensus has to wait while the node answers. So the node's lock is held for one answer at a time, and slow queries pause now and
-//! then. Not here: the way of an answer to its client ([`crate::server::requests::answers`]), the commands ([`super::applying`]).
+//! then. Not here: the way of an answer to its client ([`crate::server::queues::answers`]), the commands ([`super::applying`]).
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::Ordering;
@@ -15,8 +15,8 @@ use crate::applier::StateMachine;
 use crate::node::request::{Refused, Reply, Request};
 use crate::process::{Effect, RequestId};
 use crate::server::env::Env;
-use crate::server::requests::answers::{Answer, Ready, ReplyTo, bytes_of};
-use crate::server::requests::due::Due;
+use crate::server::queues::answers::{Answer, Ready, ReplyTo, bytes_of};
+use crate::server::queues::due::Due;
 use crate::types::LocalTime;
 
 /// The approximate length of an answer without the state machine's output.

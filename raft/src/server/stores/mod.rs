@@ -24,9 +24,12 @@ mod check;
 
 mod file_log;
 
+pub(super) mod folder_snapshots;
+
 pub use self::check::{ContractError, check_log_store, check_snapshot_store};
 pub use self::export::export_stores;
 pub use self::file_log::FileLog;
+pub use self::folder_snapshots::FolderSnapshots;
 #[doc(hidden)]
 pub use self::given::GivenStores;
 pub use self::mem_disk::MemDisk;
@@ -37,7 +40,6 @@ pub(super) use self::restored::move_restored;
 pub use self::restored::{RestoredFolder, move_into_stores};
 pub use self::shared_snapshots::SharedSnapshots;
 pub use self::snapshots::{SnapshotSink, SnapshotStore, open_snapshot};
-pub use super::files::FolderSnapshots;
 #[doc(inline)]
 pub use crate::store::log_store::{LogBatch, LogOp, LogReply, LogStore};
 #[doc(inline)]

@@ -4,11 +4,10 @@
 
 use prost::Message as _;
 
-use crate::membership::is_address;
-use crate::types::{BootNumber, ClusterId, NodeId, Peer};
-
 use super::message::{KINDS_AT_FIRST, PeerMirror};
 use super::{Payload, WireError, narrow, present};
+use crate::membership::is_address;
+use crate::types::{BootNumber, ClusterId, NodeId, Peer};
 
 /// The first message of both sides. Nothing else is accepted before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,7 +57,7 @@ pub(in crate::server) struct Introduction {
     /// A random number of this start. Copies of a folder differ in it.
     #[prost(fixed64, optional, tag = "1")]
     pub start: Option<u64>,
-    /// The [origin](crate::server::connecting::bond) of its cluster.
+    /// The [origin](crate::server::connecting::cluster_pin) of its cluster.
     #[prost(fixed64, optional, tag = "2")]
     pub origin: Option<u64>,
     /// Its own address, whichever one was dialled.
@@ -88,7 +87,7 @@ pub(in crate::server) struct Introduction {
     /// In an answer: the longest election timeout, if [default times grow](crate::server::pace) with it.
     #[prost(uint64, optional, tag = "16")]
     pub election_timeout_ns: Option<u64>,
-    /// In a question: true if a member or an operator claims a [reserved place](crate::server::connecting::places).
+    /// In a question: true if a member or an operator claims a [reserved place](crate::server::limits::places).
     #[prost(bool, tag = "17")]
     pub is_privileged: bool,
     /// In an answer: true if the server has no place for this client, and hangs up.

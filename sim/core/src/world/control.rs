@@ -11,6 +11,7 @@ use squall_raft::types::{BootNumber, NodeId};
 
 use super::event::{Observer, WorldEvent};
 use super::node::{Call, Packet};
+use super::origin::Origin;
 use super::settings::{ClientId, RequestHandle, Status};
 use super::{Field, World};
 use crate::clock::{Clock, RATE_PPM_MAX, RATE_PPM_MIN};
@@ -18,7 +19,6 @@ use crate::disk::{Disk, DiskFault, DiskWeather, FaultOutcome};
 use crate::entropy::v1::{between, mix};
 use crate::events::What;
 use crate::network::{Link, LinkWeather, Passage};
-use crate::run::record::logs::Origin;
 
 /// The range of a boot's first clock time. It is drawn per boot, so that a time of one boot has no meaning in another.
 pub(crate) const CLOCK_ORIGIN_NS: (u64, u64) = (1_000_000_000, 1 << 44);

@@ -5,18 +5,17 @@
 //!
 //! Not here: the inputs of a process (`arrivals`).
 
-use squall_raft::process::Label as _;
-use squall_raft::process::{DiskOp, Effect, Input, Lane, OpId, Process, RequestId};
+use squall_raft::process::{DiskOp, Effect, Input, Label as _, Lane, OpId, Process, RequestId};
 use squall_raft::types::NodeId;
 
 use super::event::{DropReason, Observer, WorldEvent};
 use super::node::{Armed, Call, Packet, sending};
+use super::origin::Origin;
 use super::settings::{ClientId, RequestHandle};
 use super::{Field, World};
 use crate::entropy::v1::mix;
 use crate::events::What;
 use crate::network::{Fate, Passage};
-use crate::run::record::logs::Origin;
 
 impl<P: Process> World<P> {
     /// Hands an input to a process and carries out the resulting effects. The node must be up.

@@ -16,18 +16,22 @@ mod fold;
 mod link_faults;
 mod look;
 mod node;
+pub(crate) mod origin;
 mod settings;
 pub(crate) mod trace;
-
-use squall_raft::process::{Effects, Process};
-use squall_raft::types::{LocalTime, NodeId};
 
 #[cfg(madsim)]
 pub(crate) use control::CLOCK_ORIGIN_NS;
 pub use event::{DropReason, Observer, WorldEvent};
+use link_faults::Garbled;
 pub use look::{NodeLook, Nodes};
+use node::{Call, Node, Packet};
 pub use settings::{ClientId, Counters, RequestHandle, Settings, Status, Step};
+use squall_raft::process::{Effects, Process};
+use squall_raft::shared::SharedVec;
+use squall_raft::types::{LocalTime, NodeId};
 pub use trace::BLOCK_EVENTS;
+use trace::Trace;
 
 use crate::disk::Disk;
 use crate::disk::device::Device;
@@ -35,10 +39,6 @@ use crate::entropy::v1::mix;
 use crate::entropy::{Entropy, Owner};
 use crate::events::{Queue, Slab, What};
 use crate::network::Link;
-use link_faults::Garbled;
-use node::{Call, Node, Packet};
-use squall_raft::shared::SharedVec;
-use trace::Trace;
 
 /// The purpose of a draw. The numbers are part of every recorded seed: never renumber.
 #[derive(Clone, Copy)]

@@ -33,7 +33,7 @@ pub(super) async fn watch<E: Env>(inner: &Inner<E>) {
     // A member of a slow cluster may be behind for longer, so lags get only one of several looks.
     let mut rounds = (0..inner.scale.ns(ROUND_NS) / ROUND_NS).cycle();
     #[cfg(feature = "metrics")]
-    let mut figures = super::metrics::Figures::default();
+    let mut figures = super::maintenance::metrics::Figures::default();
     loop {
         note(inner, ProblemKind::Certificate, inner.env.certificate_problem().await.filter(|_| !mutant!(ExpiryUnreported)));
         let snapshots = inner.running().map(|shared| shared.snapshots_under_way()).ok();

@@ -18,7 +18,7 @@ use crate::server::TooNew;
 use crate::server::env::tasks::lock;
 use crate::server::handle::encoding::Format;
 use crate::server::handle::typed::layout::{NameTag, no_answer, tag_of};
-use crate::server::requests::gate::{Check, Gate, Passage};
+use crate::server::shared_node::gate::{Check, Gate, Passage};
 use crate::status::{Gossip, Status};
 use crate::types::{LocalTime, LogIndex, NodeId};
 

@@ -22,14 +22,14 @@ use self::levels::{agree, lost_learners, obstacles};
 use self::peers::Peers;
 use self::states::{Findings, Planner};
 use super::driver::Read;
-use super::succession::long_silence;
+use super::start::replacement::long_silence;
 use super::untyped::{Hooks, Inner};
 use crate::node::request::{Reply, Request};
 use crate::observation::Observation;
 use crate::process::{DiskOp, DiskReply};
 use crate::server::env::Env;
 use crate::server::env::tasks::lock;
-use crate::server::requests::gate::Gate;
+use crate::server::shared_node::gate::Gate;
 use crate::status::{ProblemKind, Status};
 use crate::types::LogIndex;
 
@@ -124,7 +124,7 @@ impl<E: Env> Survey<E> {
             self.note(ProblemKind::Upgrade, problem.filter(|_| !mutant!(UpgradeUnreported)));
             *lock(&self.heard) = heard;
             inner.pause(HURRIED_NS).await;
-            crate::server::within(&inner.env, ROUND_NS - HURRIED_NS, board.hurry.notified()).await;
+            crate::server::env::tasks::within(&inner.env, ROUND_NS - HURRIED_NS, board.hurry.notified()).await;
         }
     }
 

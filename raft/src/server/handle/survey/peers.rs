@@ -11,7 +11,7 @@ use super::levels::{Level, Told};
 use crate::node::request::{Reply, Request};
 use crate::scale::Scale;
 use crate::server::client::{Client, Options};
-use crate::server::connecting::bond::Bond;
+use crate::server::connecting::cluster_pin::Bond;
 use crate::server::env::Env;
 use crate::server::handle::typed::layout::stamp;
 use crate::status::{Kind, Status};

@@ -1,6 +1,6 @@
 //! Sends typed commands and queries under the name by which the cluster knows their state machine.
 //!
-//! A client outside of the members learns of a [former name](super::super::type_name) by one refusal, which has no effect.
+//! A client outside of the members learns of a [former name](super::type_name) by one refusal, which has no effect.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use bytes::Bytes;
 use super::layout::{refuses_name, retagged, tag_of};
 use crate::node::request::Refused;
 use crate::server::cluster::{ClusterClient, Failure};
-use crate::server::compiled::Boxed;
 use crate::server::env::Env;
+use crate::server::env::tasks::Boxed;
 use crate::types::LogIndex;
 
 /// The kinds of typed calls.

@@ -12,12 +12,12 @@
 
 use bytes::Bytes;
 
+use super::type_name::{former_name_of, name_of};
 use crate::checksum::crc32c;
 use crate::server::handle::Machine;
 use crate::server::handle::encoding::skipped::skipped_field;
 use crate::server::handle::encoding::{Format, decode, decode_strictly, encode, encode_as, encoded_len};
 use crate::server::handle::survey::Level;
-use crate::server::handle::type_name::{former_name_of, name_of};
 
 /// The beginning of a command or a snapshot.
 pub fn stamp(name: &str, version: u32) -> Vec<u8> {

@@ -9,6 +9,7 @@
 pub(super) mod calls;
 pub(super) mod layout;
 mod pieces;
+pub(super) mod type_name;
 
 use std::cell::{Cell, OnceCell};
 use std::sync::{Arc, Mutex, Once, OnceLock};
@@ -19,11 +20,11 @@ use self::layout::{
     Decoded, admit_command, answer, no_answer, open, read_answer, read_command, retagged, split_version, stamp, to_first_format,
 };
 use self::pieces::{Pieces, Trust, merged};
+use self::type_name::{former_name_of, name_of};
 use super::encoding::depth::on_drop_stack;
 use super::encoding::rescue::decode_state;
 use super::encoding::{Format, encode, encode_checked, fingerprint};
 use super::survey::{Board, Level, Sample, Surveyed};
-use super::type_name::{former_name_of, name_of};
 use super::{Machine, Raft, Replicated, Space};
 use crate::applier::snapshot::{PART_BYTES, Part, RestoreError};
 use crate::applier::{Applying, Epoch, StateMachine};

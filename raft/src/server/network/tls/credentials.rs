@@ -20,7 +20,7 @@ use webpki::{EndEntityCert, KeyUsage, anchor_from_trusted_cert};
 use super::expiry::Period;
 use super::material::{Material, Origin, TlsError};
 use super::verifier::{self, MembersOnly};
-use crate::server::network::denial::PROTOCOL;
+use crate::server::env::denial::{self, PROTOCOL};
 use crate::server::network::{Denial, Flaw, Identity, Role};
 
 pub(super) struct Credentials {
@@ -91,7 +91,7 @@ impl Credentials {
         let (ours, intermediates, now) = (&self.chain[0], &self.chain[1..], UnixTime::now());
         let checked = self.of_dialled.check(ours, intermediates, now);
         let checked = checked.and_then(|()| self.of_accepted.verify_client_cert(ours, intermediates, now).map(drop));
-        checked.map_err(|error| match verifier::denial(&error) {
+        checked.map_err(|error| match denial::of_tls(&error) {
             Some(Denial::Theirs(flaw)) => self.error(format!("it {flaw} ({error})")),
             _ => self.error(error),
         })

@@ -15,7 +15,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
 use super::{Tls, TlsMode, verifier};
-use crate::server::network::denial::TLS_HANDSHAKE;
+use crate::server::env::denial::TLS_HANDSHAKE;
 use crate::server::network::{Accept, Connection, Denial, Flaw, Identity, Network, Operation, Stream};
 use crate::server::wire::Hello;
 use crate::server::wire::codec::encode_hello;

@@ -27,7 +27,6 @@ use self::layer::Layer;
 pub use self::material::TlsError;
 use self::material::{Material, Paths};
 use self::renewal::{Refusal, Watched};
-pub(super) use self::verifier::denial;
 use super::{Identity, Network, Role};
 use crate::server::env::tasks::lock;
 

@@ -9,9 +9,9 @@ use rustls::client::verify_server_cert_signed_by_trust_anchor;
 use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
-use rustls::{AlertDescription, CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
-use crate::server::network::{Denial, Flaw, Identity, Role};
+use crate::server::network::{Identity, Role};
 
 const EXPECTED: &str = "expected one subject alternative name `URI:squall:ROLE:NAME`, where ROLE is member, operator or client";
 
@@ -83,31 +83,4 @@ impl ServerCertVerifier for MembersOnly {
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.algorithms.supported_schemes()
     }
-}
-
-/// The denial that an error of rustls stands for, if it is about a certificate.
-///
-/// A bad signature counts as an unknown authority, because its usual cause is an authority that was made anew under its old name.
-pub(in crate::server::network) fn denial(error: &Error) -> Option<Denial> {
-    use {AlertDescription as Alert, CertificateError as Found};
-    Some(match error {
-        Error::NoCertificatesPresented => Denial::Theirs(Flaw::Missing),
-        Error::InvalidCertificate(found) => Denial::Theirs(match found {
-            Found::Expired | Found::ExpiredContext { .. } | Found::NotValidYet | Found::NotValidYetContext { .. } => {
-                Flaw::Expired
-            }
-            Found::UnknownIssuer | Found::BadSignature => Flaw::UnknownAuthority,
-            Found::ApplicationVerificationFailure => Flaw::WrongRole,
-            _ => Flaw::Invalid,
-        }),
-        Error::AlertReceived(alert) => Denial::Ours(match alert {
-            Alert::CertificateRequired => Flaw::Missing,
-            Alert::CertificateExpired => Flaw::Expired,
-            Alert::UnknownCA | Alert::DecryptError => Flaw::UnknownAuthority,
-            Alert::AccessDenied => Flaw::WrongRole,
-            Alert::BadCertificate | Alert::UnsupportedCertificate | Alert::CertificateUnknown => Flaw::Invalid,
-            _ => return None,
-        }),
-        _ => return None,
-    })
 }

@@ -1,9 +1,8 @@
 //! The `tracing` lines of a user's code, each with its node and its virtual time.
 //!
-//! They travel beside the events, so one more line changes no trace hash. `tracing` passes no argument along, so the present node
-//! is a variable of the thread.
+//! They travel beside the events, so one more line changes no trace hash.
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::fmt::{self, Write as _};
 use std::sync::{Arc, Mutex};
 
@@ -13,48 +12,18 @@ use tracing::subscriber::Interest;
 use tracing::{Dispatch, Event, Metadata, Subscriber, dispatcher};
 
 use super::text::Seconds;
+pub use crate::world::origin::Origin;
 
 type Lines = Arc<Mutex<Vec<(Origin, String)>>>;
 
 thread_local! {
-    static ORIGIN: Cell<Option<Origin>> = const { Cell::new(None) };
     /// `None` unless an observer shows the lines.
     static KEPT: RefCell<Option<Lines>> = const { RefCell::new(None) };
-}
-
-/// The node whose code runs, and the time.
-#[derive(Clone, Copy, Default)]
-pub struct Origin {
-    pub node: u64,
-    pub at_ns: u64,
-}
-
-impl Origin {
-    /// `None` outside of nodes, for example in the judge's copy of a state machine.
-    #[must_use]
-    pub fn present() -> Option<Self> {
-        ORIGIN.get()
-    }
-
-    /// Makes this the present origin until the result is dropped.
-    #[inline(always)]
-    pub(crate) fn enter(self) -> Entered {
-        Entered(ORIGIN.replace(Some(self)))
-    }
 }
 
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} n{}", Seconds(self.at_ns), self.node)
-    }
-}
-
-pub(crate) struct Entered(Option<Origin>);
-
-impl Drop for Entered {
-    #[inline(always)]
-    fn drop(&mut self) {
-        ORIGIN.set(self.0);
     }
 }
 
