@@ -22,7 +22,7 @@ const RECORDS: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("records")
 const STATE: TableDefinition<'_, (), &[u8]> = TableDefinition::new("state");
 
 /// Long enough for a very busy machine.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 struct RedbLog(Database);
 
@@ -88,7 +88,7 @@ type Outcome<T> = Result<T, Box<dyn Error>>;
 
 async fn start(folder: &Path) -> Outcome<Raft<Raw<Kv>>> {
     let log = RedbLog::open(&folder.join("log.redb"))?;
-    Ok(Raft::builder_for(folder.join("node"), "kv", Kv::default()).log_store(log).start().await?.within(PATIENCE))
+    Ok(Raft::builder_for(folder.join("node"), "kv", Kv::default()).log_store(log).start().await?.within(TIMEOUT))
 }
 
 #[tokio::main]

@@ -33,7 +33,7 @@ const WRITERS: usize = 16;
 /// The duration of the writes before, between and after the events.
 const STRETCH: Duration = Duration::from_secs(2);
 /// A request without an answer for this long is a failure.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The modes of a child: a server that creates its log, and one that must find its log.
 const BEGIN: &str = "begin";
@@ -183,7 +183,7 @@ impl Writers {
 
 async fn orchestrate() -> Outcome<()> {
     let mut cluster = Cluster::start()?;
-    let client = ClusterClient::new(Native::without_disk(), CLUSTER, &cluster.addresses).within(PATIENCE);
+    let client = ClusterClient::new(Native::without_disk(), CLUSTER, &cluster.addresses).within(TIMEOUT);
     let writers = Arc::new(Writers { client, acknowledged: Mutex::default(), stop: AtomicBool::new(false) });
     let first = writers.leader().await?;
     println!("node {first} leads");

@@ -4,6 +4,10 @@
 //! [`Order::OfTimes`](super::Order) takes the recorded times instead. Ids count invocations.
 //! Not here: how events are written (`maps`, `jepsen_log`).
 
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+
 use super::annotations::Annotations;
 use super::error::{Misplaced, Place, Wrong};
 use super::operations::{Beside, Operations};
@@ -12,8 +16,6 @@ use super::spelling::{Asked, Named, Shape, named};
 use super::value::Value;
 use super::{FailedCas, Format, ReadOptions};
 use crate::lookup::Lookup;
-use bytes::Bytes;
-use std::collections::BTreeMap;
 
 /// The type of a return.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -300,7 +302,7 @@ impl<'m> Runs<'m> {
         if !self.has_ended || !self.events.lines.is_empty() {
             return self.end();
         }
-        self.events.operations.skip_behind(self.events.skipped, &self.events.suspect_lines);
+        self.events.operations.skip_after(self.events.skipped, &self.events.suspect_lines);
         Ok(())
     }
 

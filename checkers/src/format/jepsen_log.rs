@@ -60,15 +60,15 @@ pub(super) fn read(operations: &mut dyn Operations, text: &str, options: &ReadOp
         match &operation {
             Some(operation) => {
                 let has_error = operation.read(&mut runs, Place::line(number))?;
-                if let Look::Bare { may_go_on } = &mut look {
-                    *may_go_on = has_error;
+                if let Look::Bare { may_continue } = &mut look {
+                    *may_continue = has_error;
                     lines.look = look;
                 }
                 follows_value = !has_error;
             }
             None if line.trim().is_empty() => {}
             None if is_comment(&line) => runs.events.skipped += 1,
-            None if look == Look::Bare { may_go_on: false } => return Err(no_operation().at(Place::line(number))),
+            None if look == Look::Bare { may_continue: false } => return Err(no_operation().at(Place::line(number))),
             None => {
                 if line.contains("jepsen.core") && TURNS.iter().any(|turn| line.contains(turn)) {
                     runs.next()?;
@@ -161,26 +161,26 @@ enum Look {
     Logger,
     /// After the output of any other logger.
     Anywhere,
-    /// At the beginning of the line. If `may_go_on`, the line may instead continue the error of the last operation.
-    Bare { may_go_on: bool },
+    /// At the beginning of the line. If `may_continue`, the line may instead continue the error of the last operation.
+    Bare { may_continue: bool },
 }
 
 impl Look {
     fn of(text: &str) -> Self {
-        if Lines::new(text, Self::Logger).any(|(_, line)| behind_logger(&line).is_some()) {
+        if Lines::new(text, Self::Logger).any(|(_, line)| after_logger(&line).is_some()) {
             return Self::Logger;
         }
         let mut lines = text.lines().filter(|line| !is_comment(line));
         let first = lines.find_map(|line| anywhere(line).map(|found| found.is_at_start_of(line)));
-        if first == Some(true) { Self::Bare { may_go_on: true } } else { Self::Anywhere }
+        if first == Some(true) { Self::Bare { may_continue: true } } else { Self::Anywhere }
     }
 
     /// Finds the operation of a line.
     fn find(self, line: &str) -> Option<LogLine<'_>> {
         match self {
-            Self::Logger => behind_logger(line),
+            Self::Logger => after_logger(line),
             Self::Anywhere => anywhere(line),
-            Self::Bare { may_go_on } => LogLine::new(line).filter(|found| !may_go_on || found.is_operation()),
+            Self::Bare { may_continue } => LogLine::new(line).filter(|found| !may_continue || found.is_operation()),
         }
     }
 
@@ -203,7 +203,7 @@ fn logger_end(line: &str) -> Option<usize> {
 }
 
 /// Finds an operation that one of Jepsen's loggers has printed.
-fn behind_logger(line: &str) -> Option<LogLine<'_>> {
+fn after_logger(line: &str) -> Option<LogLine<'_>> {
     let rest = &line[logger_end(line)?..];
     let rest = rest.strip_prefix(':').unwrap_or(rest).trim_start();
     LogLine::new(rest.strip_prefix("- ").unwrap_or(rest))

@@ -92,7 +92,7 @@ impl dyn Operations + '_ {
     }
 
     /// Adds the lines that were skipped behind the last run to that run.
-    pub fn skip_behind(&mut self, skipped: usize, suspect_lines: &[usize]) {
+    pub fn skip_after(&mut self, skipped: usize, suspect_lines: &[usize]) {
         if let Some(last) = self.besides().last_mut() {
             last.skipped += skipped;
             last.suspect_lines.extend(suspect_lines);

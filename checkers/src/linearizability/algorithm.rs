@@ -27,7 +27,7 @@ pub enum Algorithm {
 
 /// The result for one object.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Found {
+pub(super) enum SearchResult {
     /// An order, as positions of operations.
     Order(Vec<u32>),
     /// There is no order. The events up to the return of this operation are the shortest prefix without one.
@@ -37,7 +37,7 @@ pub(super) enum Found {
 }
 
 /// Runs the polynomial algorithms first. If they decline, the searches compete.
-pub(super) fn judge(object: &dyn Object, limits: Limits<'_>) -> Found {
+pub(super) fn judge(object: &dyn Object, limits: Limits<'_>) -> SearchResult {
     let polynomial = [Algorithm::UniqueValues, Algorithm::DecreaseAndConquer];
     let found = polynomial.into_iter().find_map(|algorithm| judge_by(algorithm, object, limits));
     found.unwrap_or_else(|| {
@@ -47,20 +47,20 @@ pub(super) fn judge(object: &dyn Object, limits: Limits<'_>) -> Found {
 }
 
 /// Runs one algorithm; `None` if it declines.
-pub(super) fn judge_by(algorithm: Algorithm, object: &dyn Object, limits: Limits<'_>) -> Option<Found> {
+pub(super) fn judge_by(algorithm: Algorithm, object: &dyn Object, limits: Limits<'_>) -> Option<SearchResult> {
     let judge = match algorithm {
         Algorithm::UniqueValues => unique::judge,
         Algorithm::DecreaseAndConquer => decrease::judge,
         Algorithm::ConfigurationSets | Algorithm::DepthFirst => return search(object, limits, Some(algorithm)),
     };
     if let Err(limit) = Meter::new(limits).look(0) {
-        return Some(Found::Limit(limit));
+        return Some(SearchResult::Limit(limit));
     }
     Some(proven(object, judge(object)?.map_err(Stop::Dead)))
 }
 
 /// Chooses the width of the sets by the number of pending operations. Most histories fit into one word.
-fn search(object: &dyn Object, limits: Limits<'_>, only: Option<Algorithm>) -> Option<Found> {
+fn search(object: &dyn Object, limits: Limits<'_>, only: Option<Algorithm>) -> Option<SearchResult> {
     let pending = object.partition().pending_max();
     let found = match pending {
         0..=64 => compete::<1>(object, limits, only),
@@ -115,14 +115,14 @@ fn compete<const W: usize>(object: &dyn Object, limits: Limits<'_>, only: Option
 }
 
 /// Replays an order before it is accepted.
-fn proven(object: &dyn Object, found: Result<Vec<u32>, Stop>) -> Found {
+fn proven(object: &dyn Object, found: Result<Vec<u32>, Stop>) -> SearchResult {
     match found {
-        Err(Stop::Halt(Halt::Limit(limit))) => Found::Limit(limit),
+        Err(Stop::Halt(Halt::Limit(limit))) => SearchResult::Limit(limit),
         Err(Stop::Halt(Halt::Pause)) => unreachable!("the last search is not paused"),
-        Err(Stop::Dead(operation)) => Found::Dead(operation),
+        Err(Stop::Dead(operation)) => SearchResult::Dead(operation),
         Ok(order) => {
             assert!(object.is_explained_by(&order), "an algorithm returned an order that is none");
-            Found::Order(order)
+            SearchResult::Order(order)
         }
     }
 }

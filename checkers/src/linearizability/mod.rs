@@ -21,17 +21,17 @@ mod limits;
 mod object;
 mod partition;
 mod pending;
+mod reported_order;
 mod search;
 mod states;
 mod steps;
 mod stream;
 mod unique;
-mod witness;
 
-use crate::history::History;
-use crate::model::Model;
+use std::collections::BTreeMap;
+
 pub use algorithm::Algorithm;
-use algorithm::Found;
+use algorithm::SearchResult;
 pub(crate) use any_history::{AnyHistory, HistoryOf};
 #[cfg(feature = "format")]
 pub(crate) use explain::explain_key;
@@ -39,9 +39,11 @@ pub use explain::{Answer, Core, Explanation, Reached, Relation, Source, explain}
 pub(crate) use keys::OfKey;
 pub use limits::{Limit, Limits, PENDING_MAX, Time};
 use object::Object;
-use std::collections::BTreeMap;
 pub use stream::{SoFar, Stream, StreamError};
-pub use witness::verify_witness;
+
+pub use self::reported_order::verify_witness;
+use crate::history::History;
+use crate::model::Model;
 
 /// The result of a check.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -196,14 +198,14 @@ pub(crate) fn check_keys<K: Ord>(
             None => algorithm::judge(object, limits),
         };
         match found {
-            Found::Order(order) => {
+            SearchResult::Order(order) => {
                 orders.insert(key(rank), object.ids(&order));
             }
-            Found::Dead(operation) => {
+            SearchResult::Dead(operation) => {
                 let prefix = returned_with(object, operation);
                 return Some(Verdict::Illegal(Illegal { key: key(rank), operation: object.id(operation), prefix }));
             }
-            Found::Limit(limit) => undecided = undecided.or(Some((rank, limit))),
+            SearchResult::Limit(limit) => undecided = undecided.or(Some((rank, limit))),
         }
         progress.keys += 1;
         progress.operations += of_key.judged;

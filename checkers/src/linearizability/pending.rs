@@ -51,7 +51,7 @@ pub(super) struct Slots<const W: usize> {
 }
 
 /// Receives each step: the slot of an operation that took effect, or that became free.
-pub(super) trait Witness {
+pub(super) trait StepSink {
     fn takes_effect(&mut self, slot: usize);
     fn becomes_free(&mut self, slot: usize);
 }
@@ -59,7 +59,7 @@ pub(super) trait Witness {
 /// Ignores all steps.
 pub(super) struct Nobody;
 
-impl Witness for Nobody {
+impl StepSink for Nobody {
     fn takes_effect(&mut self, _: usize) {}
     fn becomes_free(&mut self, _: usize) {}
 }
@@ -235,17 +235,17 @@ impl<const W: usize> Slots<W> {
         config: &mut Config<W>,
         slot: usize,
         state: StateId,
-        witness: &mut impl Witness,
+        sink: &mut impl StepSink,
     ) {
         let hidden = self.hidden(config, slot);
         config.todo = config.todo.without(&hidden);
         config.free = config.free.or(&hidden);
-        hidden.iter().for_each(|other| witness.becomes_free(other));
+        hidden.iter().for_each(|other| sink.becomes_free(other));
         config.todo.clear(slot);
         config.free.clear(slot);
-        witness.takes_effect(slot);
+        sink.takes_effect(slot);
         config.state = state;
-        self.settle_all(states, machine, config, witness);
+        self.settle_all(states, machine, config, sink);
     }
 
     /// Returns whether the operation in `slot` makes a difference for a later one. It makes none if each operation that
@@ -279,10 +279,10 @@ impl<const W: usize> Slots<W> {
         states: &mut States,
         machine: &mut dyn Machine,
         config: &mut Config<W>,
-        witness: &mut impl Witness,
+        sink: &mut impl StepSink,
     ) {
         for slot in config.todo.iter() {
-            self.settle(states, machine, config, slot, witness);
+            self.settle(states, machine, config, slot, sink);
         }
     }
 
@@ -293,7 +293,7 @@ impl<const W: usize> Slots<W> {
         machine: &mut dyn Machine,
         config: &mut Config<W>,
         slot: usize,
-        witness: &mut impl Witness,
+        sink: &mut impl StepSink,
     ) {
         let after = self.step(states, machine, config.state, slot);
         if after != Some(config.state) && !(after.is_some() && mutant!(SettlesThoughItChanges)) {
@@ -301,10 +301,10 @@ impl<const W: usize> Slots<W> {
         }
         config.todo.clear(slot);
         if self.at(slot).read_only || mutant!(WritesSettleAsReads) {
-            witness.takes_effect(slot);
+            sink.takes_effect(slot);
         } else {
             config.free.set(slot);
-            witness.becomes_free(slot);
+            sink.becomes_free(slot);
         }
     }
 }

@@ -162,14 +162,14 @@ impl<const W: usize> Slots<W> {
         machine: &mut dyn Machine,
         config: &mut Config<W>,
         slot: usize,
-        witness: &mut impl super::pending::Witness,
+        sink: &mut impl super::pending::StepSink,
     ) {
         config.todo.clear(slot);
         config.free.clear(slot);
         let blurred = states.blur(config.state, self.now);
         if blurred != config.state {
             config.state = blurred;
-            self.settle_all(states, machine, config, witness);
+            self.settle_all(states, machine, config, sink);
         }
     }
 }

@@ -6,7 +6,7 @@
 
 use super::config::Config;
 use super::partition::{Event, NEVER, Partition, position};
-use super::pending::{Pending, Slots, Witness};
+use super::pending::{Pending, Slots, StepSink};
 use super::states::{Anew, States};
 use crate::mutants::mutant;
 
@@ -169,7 +169,7 @@ impl Order {
     }
 }
 
-impl Witness for Order {
+impl StepSink for Order {
     fn takes_effect(&mut self, slot: usize) {
         self.sightings.push((self.occupants[slot], true));
     }

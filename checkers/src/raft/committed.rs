@@ -6,7 +6,7 @@
 //! votes.
 //! Not here: whether a quorum holds the entries ([`super::durability`]).
 
-use super::mirror::{Mirror, Moment, Witness};
+use super::mirror::{Mirror, Moment, Sighting};
 use super::observation::{Observation, Role};
 use super::shared::{ByIndex, SharedMap};
 use crate::violation::{Evidence, Property, Verdict, Violation};
@@ -19,7 +19,7 @@ pub(super) struct Fixed {
     pub(super) hash: u64,
     /// The term of the node that committed it first.
     commit_term: u64,
-    by: Witness,
+    by: Sighting,
 }
 
 impl Fixed {
@@ -89,7 +89,7 @@ impl Committed {
     }
 
     /// Judges a leader of `term`: it must hold all entries that were committed in lower terms.
-    pub(super) fn judge_leader(&self, mirror: &Mirror, term: u64, elected: Witness) -> Verdict {
+    pub(super) fn judge_leader(&self, mirror: &Mirror, term: u64, elected: Sighting) -> Verdict {
         let due = if self.last_term < term { Some(self.last_index) } else { self.reached.last_below(term).copied() };
         let Some((index, fixed)) = due.and_then(|index| Some((index, self.log.get(index)?))) else {
             return Ok(());
@@ -129,7 +129,7 @@ impl Committed {
     }
 
     #[cold]
-    fn incomplete(&self, mirror: &Mirror, term: u64, index: u64, elected: Witness) -> Box<Violation> {
+    fn incomplete(&self, mirror: &Mirror, term: u64, index: u64, elected: Sighting) -> Box<Violation> {
         let (node, index) = (mirror.id, self.first_difference(mirror, index));
         let Some(fixed) = self.log.get(index) else {
             return Violation::new(Property::LeaderCompleteness, format!("node {node} leads term {term} without index {index}"));

@@ -4,7 +4,7 @@
 //! A vote binds a node once it has left the node. A vote that was only decided may be forgotten in a crash, and decided
 //! differently afterwards. Within one boot it binds as well.
 
-use super::mirror::{Ballot, Mirror, Witness};
+use super::mirror::{Ballot, Mirror, Sighting};
 use super::observation::{Observation, Role};
 use super::shared::SharedMap;
 use crate::violation::{Property, Verdict, Violation};
@@ -12,14 +12,14 @@ use crate::violation::{Property, Verdict, Violation};
 /// All leaders and all votes so far.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Elections {
-    leaders: SharedMap<u64, Witness>,
+    leaders: SharedMap<u64, Sighting>,
     /// Votes that left their node, by (node, life, term).
     sent: SharedMap<(u64, u64, u64), Ballot>,
 }
 
 impl Elections {
     /// Judges and records a leader of a term.
-    pub(super) fn leads(&mut self, term: u64, by: Witness) -> Verdict {
+    pub(super) fn leads(&mut self, term: u64, by: Sighting) -> Verdict {
         match self.leaders.get(&term) {
             Some(first) if first.node != by.node => Err(second_leader(term, *first, by)),
             Some(_) => Ok(()),
@@ -60,7 +60,7 @@ impl Elections {
 }
 
 #[cold]
-fn second_leader(term: u64, first: Witness, second: Witness) -> Box<Violation> {
+fn second_leader(term: u64, first: Sighting, second: Sighting) -> Box<Violation> {
     let message = format!("nodes {} and {} both became leader in term {term}", first.node, second.node);
     let became = Observation::Role { node: first.node, term, role: Role::Leader };
     Violation::new(Property::ElectionSafety, message).because([first.says(became)])

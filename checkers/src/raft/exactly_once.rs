@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::mirror::Witness;
+use super::mirror::Sighting;
 use super::observation::Observation;
 use super::shared::ByIndex;
 use crate::violation::{Property, Verdict, Violation};
@@ -11,7 +11,7 @@ use crate::violation::{Property, Verdict, Violation};
 #[derive(Clone, Copy, Debug)]
 struct Effect {
     index: u64,
-    by: Witness,
+    by: Sighting,
 }
 
 /// The index at which each command of each session took effect.
@@ -22,7 +22,7 @@ pub(super) struct Effects {
 
 impl Effects {
     #[inline]
-    pub(super) fn record(&mut self, session: u64, sequence: u64, index: u64, by: Witness) -> Verdict {
+    pub(super) fn record(&mut self, session: u64, sequence: u64, index: u64, by: Sighting) -> Verdict {
         let effects = self.sessions.entry(session).or_default();
         match effects.get(sequence) {
             Some(first) if first.index == index => Ok(()),

@@ -1,6 +1,6 @@
 //! Leader append-only (paper, §5.3): a leader never overwrites or deletes its entries.
 
-use super::mirror::{Mirror, Witness};
+use super::mirror::{Mirror, Sighting};
 use super::observation::{Observation, Role};
 use crate::violation::{Property, Verdict, Violation};
 
@@ -13,7 +13,7 @@ pub(super) fn judge_cut(mirror: &Mirror, last_index: u64) -> Verdict {
 }
 
 #[cold]
-fn cut_by_leader(mirror: &Mirror, last_index: u64, term: u64, elected: Witness) -> Box<Violation> {
+fn cut_by_leader(mirror: &Mirror, last_index: u64, term: u64, elected: Sighting) -> Box<Violation> {
     let (node, last) = (mirror.id, mirror.log.last_index());
     let message = format!(
         "node {node} leads term {term}, and truncated its log after index {last_index}, which reached up to index {last}"

@@ -19,20 +19,20 @@ pub(super) struct Moment {
 
 impl Moment {
     #[inline]
-    pub(super) const fn on(self, node: u64) -> Witness {
-        Witness { event: self.event, at_ns: self.at_ns, node }
+    pub(super) const fn on(self, node: u64) -> Sighting {
+        Sighting { event: self.event, at_ns: self.at_ns, node }
     }
 }
 
 /// An event on a node. The place where it is stored tells what happened.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Witness {
+pub(super) struct Sighting {
     pub(super) event: u64,
     pub(super) at_ns: u64,
     pub(super) node: u64,
 }
 
-impl Witness {
+impl Sighting {
     pub(super) fn says(self, what: Observation) -> Evidence {
         Evidence { event: self.event, at_ns: self.at_ns, node: self.node, what: what.to_string() }
     }
@@ -43,7 +43,7 @@ impl Witness {
 pub(super) struct Slot {
     pub(super) term: u64,
     pub(super) hash: u64,
-    pub(super) by: Witness,
+    pub(super) by: Sighting,
 }
 
 impl Slot {
@@ -244,7 +244,7 @@ pub(super) struct Promised {
 pub(super) struct Ballot {
     pub(super) term: u64,
     pub(super) candidate: u64,
-    pub(super) by: Witness,
+    pub(super) by: Sighting,
     /// The end of the voter's log at the decision, if it is known.
     pub(super) log_end: Option<LogEnd>,
 }
@@ -278,15 +278,15 @@ pub(super) struct Mirror {
     pub(super) blind: bool,
     pub(super) promised: Promised,
     pub(super) term: u64,
-    pub(super) term_at: Witness,
+    pub(super) term_at: Sighting,
     pub(super) commit: u64,
     pub(super) commit_term: u64,
-    pub(super) commit_at: Witness,
+    pub(super) commit_at: Sighting,
     pub(super) applied: u64,
     pub(super) applied_digest: u64,
-    pub(super) applied_at: Witness,
+    pub(super) applied_at: Sighting,
     /// The term in which it became leader, while it still is in that term.
-    pub(super) leads: Option<(u64, Witness)>,
+    pub(super) leads: Option<(u64, Sighting)>,
     /// The last term in which it became a candidate, and the end of its log at that moment, if it is known.
     pub(super) stood: (u64, Option<LogEnd>),
     pub(super) ballot: Option<Ballot>,
@@ -295,13 +295,13 @@ pub(super) struct Mirror {
     /// The same, when its disk last went back to an earlier state.
     pub(super) acked_before_loss: (u64, u64),
     /// The last promise of its disk, and its last acknowledgement. They are only evidence.
-    pub(super) last_durable: Option<(Witness, Observation)>,
-    pub(super) last_ack: Option<(Witness, Observation)>,
+    pub(super) last_durable: Option<(Sighting, Observation)>,
+    pub(super) last_ack: Option<(Sighting, Observation)>,
 }
 
 impl Mirror {
     pub(super) fn new(id: u64, voter: bool) -> Self {
-        let nothing_yet = Witness { event: 0, at_ns: 0, node: id };
+        let nothing_yet = Sighting { event: 0, at_ns: 0, node: id };
         Self {
             id,
             life: 0,
@@ -332,7 +332,7 @@ impl Mirror {
 
     /// Returns the term that it leads now, if any.
     #[inline]
-    pub(super) fn leads_now(&self) -> Option<(u64, Witness)> {
+    pub(super) fn leads_now(&self) -> Option<(u64, Sighting)> {
         self.leads.filter(|(term, _)| *term == self.term)
     }
 

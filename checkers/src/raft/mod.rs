@@ -23,19 +23,19 @@ mod observation;
 mod shared;
 mod state_machine_safety;
 
-pub use claim::{Claim, Refusal};
-pub use observation::{Observation, Role};
-
-use crate::sort;
 use std::fmt;
 
-use crate::violation::{Evidence, Verdict, Violation};
+pub use claim::{Claim, Refusal};
 use committed::Committed;
 use election_safety::Elections;
 use exactly_once::Effects;
 use log_matching::Ledger;
-use mirror::{Ballot, Log, Mirror, Moment, OnDisk, Recovered, Slot, Voters, Witness};
+use mirror::{Ballot, Log, Mirror, Moment, OnDisk, Recovered, Sighting, Slot, Voters};
+pub use observation::{Observation, Role};
 use state_machine_safety::States;
+
+use crate::sort;
+use crate::violation::{Evidence, Verdict, Violation};
 
 /// Judges the observations of one cluster, in the order in which they happened.
 ///
@@ -353,7 +353,7 @@ fn on_truncate(mirror: &mut Mirror, last_index: u64) -> Verdict {
 
 /// Records one part of a completed sync.
 #[inline]
-fn on_durable(mirror: &mut Mirror, ledger: &Ledger, by: Witness, observation: &Observation) -> Verdict {
+fn on_durable(mirror: &mut Mirror, ledger: &Ledger, by: Sighting, observation: &Observation) -> Verdict {
     mirror.note_sync();
     let verdict = match *observation {
         Observation::DurableAppend { index, term, hash, .. } => mirror.extend_promised(index, Slot { term, hash, by }),

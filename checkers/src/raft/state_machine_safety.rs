@@ -3,7 +3,7 @@
 //!
 //! Not here: whether nodes commit the same entries ([`super::committed`]).
 
-use super::mirror::Witness;
+use super::mirror::Sighting;
 use super::observation::Observation;
 use super::shared::ByIndex;
 use crate::violation::{Property, Verdict, Violation};
@@ -11,7 +11,7 @@ use crate::violation::{Property, Verdict, Violation};
 #[derive(Clone, Copy, Debug)]
 struct AppliedState {
     digest: u64,
-    by: Witness,
+    by: Sighting,
 }
 
 /// The state after each index, as the first node that applied it reported it.
@@ -22,7 +22,7 @@ pub(super) struct States {
 
 impl States {
     #[inline]
-    pub(super) fn record(&mut self, index: u64, digest: u64, by: Witness) -> Verdict {
+    pub(super) fn record(&mut self, index: u64, digest: u64, by: Sighting) -> Verdict {
         match self.by_index.get(index) {
             Some(first) if first.digest == digest => Ok(()),
             Some(first) => Err(differs(index, *first, AppliedState { digest, by })),

@@ -58,19 +58,19 @@ const ALGORITHMS: [Algorithm; 4] =
     [Algorithm::UniqueValues, Algorithm::DecreaseAndConquer, Algorithm::ConfigurationSets, Algorithm::DepthFirst];
 
 /// The verdict, and that of each algorithm by itself, if it could judge the history.
-struct Found {
+struct Verdicts {
     verdict: Verdict<bytes::Bytes>,
     by: [(Algorithm, Option<Verdict<bytes::Bytes>>); ALGORITHMS.len()],
 }
 
-impl Found {
+impl Verdicts {
     fn is_legal(&self) -> bool {
         matches!(self.verdict, Verdict::Ok(_))
     }
 }
 
 /// Compares each algorithm with the twin, and fails with the whole history if they differ.
-fn compare(twin: &mut KvTwin, operations: &[Op]) -> Found {
+fn compare(twin: &mut KvTwin, operations: &[Op]) -> Verdicts {
     compare_on(&Kv, twin, operations)
 }
 
@@ -79,7 +79,7 @@ fn compare_on<O: Object>(
     model: &impl Model<Key = bytes::Bytes, Input = O::Input, Output = O::Output>,
     twin: &mut Twin<O>,
     operations: &[OpOf<O>],
-) -> Found {
+) -> Verdicts {
     let expected = twin.is_linearizable(operations);
     let history = History::new(operations.to_vec()).expect("generated histories are well-formed");
     let verdict = check(model, &history, Limits::default());
@@ -94,5 +94,5 @@ fn compare_on<O: Object>(
         let is_same = expected || *by_one == verdict;
         assert!(is_same, "{by_one:?}, another algorithm found {verdict:?}\n{operations:#?}");
     }
-    Found { verdict, by }
+    Verdicts { verdict, by }
 }

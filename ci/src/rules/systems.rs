@@ -14,7 +14,7 @@ const SHARED_NAMES: &[&str] = &["RoleKind", "Configuration", "ConfigurationError
 
 /// The sources that may know the engine, by the start of their paths, each with its reason.
 const EXCEPTIONS: &[(&str, &str)] = &[
-    ("sim/core/src/systems/squall/", "the engine as a system"),
+    ("sim/core/src/systems/engine/", "the engine as a system"),
     ("sim/handles/src/", "the handle as a system"),
     ("sim/harness/src/application/", "a user's state machine runs on the engine"),
     ("sim/src/campaign/bundled.rs", "chooses between bare nodes and handles"),
@@ -45,10 +45,10 @@ pub fn knows_no_engine(file: &File) -> Vec<Finding> {
     let knows = |&(at, token): &(usize, &Token)| match token.text.as_str() {
         // A path has the two tokens `:` between its names.
         "squall_raft" => !SHARED.contains(&word(at + 3)) && !are_shared(&tokens[at..]),
-        "systems" => word(at + 3) == "squall" && (at < 5 || word(at - 5) != "pub"),
+        "systems" => word(at + 3) == "engine" && (at < 5 || word(at - 5) != "pub"),
         _ => false,
     };
-    let expected = "a hook of `System`: only `sim/core/src/systems/squall` knows the engine";
+    let expected = "a hook of `System`: only `sim/core/src/systems/engine` knows the engine";
     let finding = |(at, token): (usize, &Token)| {
         Finding::new(&file.path, token.line, format!("`{}::{}`", token.text, word(at + 3)), expected)
     };

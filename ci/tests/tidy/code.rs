@@ -103,7 +103,7 @@ fn runs_are_deterministic() {
             "sim/entropy/src/lib.rs",
             "sim/src/shrink/mod.rs",
             "sim/core/src/world/mod.rs",
-            "sim/core/src/systems/squall/madsim/env.rs",
+            "sim/core/src/systems/engine/madsim/env.rs",
         ] {
             assert!(!lines(determinism::is_deterministic, path, case).is_empty(), "{path}: {case}");
         }
@@ -195,15 +195,15 @@ fn only_one_folder_of_the_simulator_knows_the_engine() {
         "use squall_raft::{node::Node, types::NodeId};",
         "use squall_raft::observation::{Observation, RoleKind};",
         "fn f(message: &squall_raft::message::Message) {}",
-        "use crate::systems::squall::judge::Judge;",
+        "use crate::systems::engine::judge::Judge;",
     ] {
         assert_eq!(lines(rule, path, bad), [1], "{bad}");
-        assert_eq!(lines(rule, "sim/core/src/systems/squall/mod.rs", bad), NONE, "{bad}");
+        assert_eq!(lines(rule, "sim/core/src/systems/engine/mod.rs", bad), NONE, "{bad}");
     }
     for good in [
         "use squall_raft::types::{NodeId, Term};",
         "use squall_raft::membership::{Configuration, ConfigurationError};",
-        "pub use crate::systems::squall::judge::Judge;",
+        "pub use crate::systems::engine::judge::Judge;",
         "\n#[cfg(test)]\nmod tests {\n    use squall_raft::node::Node;\n}",
     ] {
         assert_eq!(lines(rule, path, good), NONE, "{good}");

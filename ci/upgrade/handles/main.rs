@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 type Outcome = Result<(), Box<dyn std::error::Error>>;
 
 /// The longest wait for anything, even on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Version `V` of a state machine.
 #[derive(Default, Serialize, Deserialize)]
@@ -56,7 +56,7 @@ macro_rules! release {
         async fn $start<const V: u32>(site: &Site<'_>, at: usize) -> Result<$engine::Raft<Sum<V>>, $engine::BuildError> {
             let builder = $engine::Raft::builder(site.folder.join(at.to_string())).listen(&site.list[at]).join(&site.list);
             let builder = builder.tune(|config| (config.snapshots.trailing_entries, config.log.segment_bytes) = (0, 4 << 20));
-            Ok(builder.election_timeout(Duration::from_secs(1)).join_within(PATIENCE).start().await?.within(PATIENCE))
+            Ok(builder.election_timeout(Duration::from_secs(1)).join_within(TIMEOUT).start().await?.within(TIMEOUT))
         }
     };
 }
@@ -74,7 +74,7 @@ async fn eventually(what: &str, holds: impl Fn() -> bool) -> Outcome {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, wait).await.map_err(|_| format!("expected that {what}").into())
+    tokio::time::timeout(TIMEOUT, wait).await.map_err(|_| format!("expected that {what}").into())
 }
 
 #[track_caller]
@@ -103,7 +103,7 @@ async fn main() -> Outcome {
     println!("an old member takes over a snapshot with dropped answers");
     c.shutdown().await?;
     for _ in 0..9 {
-        let client = old::ClusterClient::connect(old::Native::without_disk(), a.address()).await?.within(PATIENCE);
+        let client = old::ClusterClient::connect(old::Native::without_disk(), a.address()).await?.within(TIMEOUT);
         client.apply::<Sum<2>>(Command::Long(4 << 20)).await?;
     }
     a.snapshot().await?;

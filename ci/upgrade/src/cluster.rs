@@ -17,7 +17,7 @@ use squall_raft::node::request::{Reply, Request};
 use squall_raft::server::client::{Client, Options};
 use squall_raft::{Native, NodeId};
 
-use crate::roles::{self, CLUSTER, PATIENCE, SNAPSHOT_ENTRIES};
+use crate::roles::{self, CLUSTER, SNAPSHOT_ENTRIES, TIMEOUT};
 use crate::{NODES, Outcome};
 
 /// The pause between two looks at something that is awaited.
@@ -62,7 +62,7 @@ impl Process {
     async fn shut_down(&mut self) -> Outcome<()> {
         self.child.stdin.take();
         let since = Instant::now();
-        while since.elapsed() < PATIENCE {
+        while since.elapsed() < TIMEOUT {
             match self.child.try_wait()? {
                 Some(status) if status.success() => return Ok(()),
                 Some(status) => return Err(format!("{} has ended with {status}", self.name).into()),
@@ -85,7 +85,7 @@ pub struct Cluster<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    pub fn start(programs: [&'a Path; 2], folder: &'a Path, founder: Release) -> Outcome<Self> {
+    pub fn start(programs: [&'a Path; 2], folder: &'a Path, bootstrapper: Release) -> Outcome<Self> {
         std::fs::create_dir_all(folder)?;
         // These ports lie below those that the system gives out, so no connection takes one while its member is down.
         let ports = (0..1_000).map(|port| format!("127.0.0.1:{}", 30_000 + std::process::id() % 100 * 10 + port));
@@ -93,7 +93,7 @@ impl<'a> Cluster<'a> {
         let mut cluster =
             Self { programs, folder, addresses, members: BTreeMap::new(), clients: Vec::new(), acknowledged: BTreeMap::new() };
         for node in NODES {
-            cluster.start_member("begin", node, founder)?;
+            cluster.start_member("begin", node, bootstrapper)?;
         }
         for release in [Release::Old, Release::New] {
             let (key, count) = (release.to_string(), Arc::new(AtomicU64::new(0)));
@@ -135,7 +135,7 @@ impl<'a> Cluster<'a> {
     /// Waits until something is true. It is an error if a child ends meanwhile.
     async fn until(&mut self, what: &str, is_true: impl AsyncFn(&Self) -> Outcome<bool>) -> Outcome<()> {
         let since = Instant::now();
-        while since.elapsed() < PATIENCE {
+        while since.elapsed() < TIMEOUT {
             for Process { name, child } in self.members.values_mut().chain(&mut self.clients) {
                 if let Some(status) = child.try_wait()? {
                     let log = std::fs::read_to_string(self.folder.join(format!("{name}.log")))?;
@@ -148,7 +148,7 @@ impl<'a> Cluster<'a> {
             }
             tokio::time::sleep(GLANCE).await;
         }
-        Err(format!("found no end of the wait in {} s, expected that {what}", PATIENCE.as_secs()).into())
+        Err(format!("found no end of the wait in {} s, expected that {what}", TIMEOUT.as_secs()).into())
     }
 
     fn counts(&self) -> BTreeMap<String, u64> {

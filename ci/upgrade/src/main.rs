@@ -50,18 +50,18 @@ async fn test(programs: [&Path; 2], folder: &Path) -> Outcome<()> {
     use Release::{New, Old};
     // The second upgrade meets folders that the old release has written to after the new one.
     let upgraded = [(New, Stop::Shutdown), (Old, Stop::Kill), (New, Stop::Kill)];
-    for (founder, rounds) in [(Old, &upgraded[..]), (New, &[(Old, Stop::Shutdown)][..])] {
-        let folder = folder.join(format!("founded-by-{founder}"));
-        let rolled = roll(programs, &folder, founder, rounds).await;
+    for (bootstrapper, rounds) in [(Old, &upgraded[..]), (New, &[(Old, Stop::Shutdown)][..])] {
+        let folder = folder.join(format!("founded-by-{bootstrapper}"));
+        let rolled = roll(programs, &folder, bootstrapper, rounds).await;
         rolled.map_err(|error| format!("{error}; the logs are in {}", folder.display()))?;
     }
     Ok(())
 }
 
 /// Founds a cluster, and in each round restarts one member after the other with a release.
-async fn roll(programs: [&Path; 2], folder: &Path, founder: Release, rounds: &[(Release, Stop)]) -> Outcome<()> {
-    println!("the {founder} release founds a cluster");
-    let mut cluster = Cluster::start(programs, folder, founder)?;
+async fn roll(programs: [&Path; 2], folder: &Path, bootstrapper: Release, rounds: &[(Release, Stop)]) -> Outcome<()> {
+    println!("the {bootstrapper} release founds a cluster");
+    let mut cluster = Cluster::start(programs, folder, bootstrapper)?;
     cluster.writes_go_on().await?;
     for (release, stop) in rounds {
         for node in NODES {

@@ -18,7 +18,7 @@ use crate::{NODES, Outcome};
 pub const CLUSTER: ClusterId = ClusterId(0x75_7067_7261_6465);
 
 /// The longest wait for anything, even on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The entries between two snapshots.
 pub const SNAPSHOT_ENTRIES: u64 = 40;
@@ -54,7 +54,7 @@ pub async fn serve(initialize: bool, me: NodeId, folder: &Path, peers: BTreeMap<
 
 /// Appends the numbers from 1 on to a key, and prints each when it is acknowledged. It reads all of them back after each write.
 pub async fn write(key: &str, addresses: &BTreeMap<NodeId, String>) -> Outcome<()> {
-    let client = ClusterClient::new(Native::without_disk(), CLUSTER, addresses).within(PATIENCE);
+    let client = ClusterClient::new(Native::without_disk(), CLUSTER, addresses).within(TIMEOUT);
     let (mut end, mut written) = (end_of_input(), 0);
     while end.try_recv().is_err() {
         written += 1;

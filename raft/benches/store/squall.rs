@@ -27,7 +27,7 @@ pub struct Store {
     boot: BootNumber,
     files: Files,
     wal: Wal,
-    under_way: Vec<(OpId, DiskOp)>,
+    in_flight: Vec<(OpId, DiskOp)>,
     syncs: bool,
     seq: u64,
     index: u64,
@@ -54,17 +54,17 @@ impl Store {
 
     pub fn boot(folder: &Path, options: Options) -> (Self, Recovered) {
         let Folder { boot, files } = Folder::open(folder).expect("a folder of benches");
-        let mut under_way = Vec::new();
-        let mut wal = Wal::boot(options, boot, &mut under_way);
-        let (files, recovered) = recover(files, &mut wal, &mut under_way);
+        let mut in_flight = Vec::new();
+        let mut wal = Wal::boot(options, boot, &mut in_flight);
+        let (files, recovered) = recover(files, &mut wal, &mut in_flight);
         let index = recovered.log.last().index.0;
-        (Self { boot, files, wal, under_way, syncs: true, seq: 0, index, prepared: None }, recovered)
+        (Self { boot, files, wal, in_flight, syncs: true, seq: 0, index, prepared: None }, recovered)
     }
 
     /// Reads an entry back, together with its neighbours in the same read.
     pub fn read_back(&mut self, id: LogId) -> Vec<StoredEntry> {
         self.wal.fetch(id);
-        self.wal.flush(&mut self.under_way);
+        self.wal.flush(&mut self.in_flight);
         match self.step() {
             Some(StoreEvent::Fetched(entries)) => entries,
             other => panic!("found {other:?}, expected entries"),
@@ -72,19 +72,19 @@ impl Store {
     }
 
     fn step(&mut self) -> Option<StoreEvent> {
-        let (op, what) = self.under_way.pop().expect("an operation is under way");
+        let (op, what) = self.in_flight.pop().expect("an operation is under way");
         let what = match what {
             DiskOp::WriteSync { file, offset, bytes } if !self.syncs => DiskOp::Write { file, offset, bytes },
             other => other,
         };
         let result = self.files.execute(&what);
         drop(what); // the buffer is free before the next batch is built, as in the driver
-        self.wal.disk_done(op, result, &mut self.under_way)
+        self.wal.disk_done(op, result, &mut self.in_flight)
     }
 }
 
 /// Carries out operations on a separate thread until the log is recovered.
-fn recover(mut files: Files, wal: &mut Wal, under_way: &mut Vec<(OpId, DiskOp)>) -> (Files, Recovered) {
+fn recover(mut files: Files, wal: &mut Wal, in_flight: &mut Vec<(OpId, DiskOp)>) -> (Files, Recovered) {
     let (queue, asked) = mpsc::channel::<(OpId, DiskOp)>();
     let (done, ended) = mpsc::channel();
     let disk = thread::spawn(move || {
@@ -96,9 +96,9 @@ fn recover(mut files: Files, wal: &mut Wal, under_way: &mut Vec<(OpId, DiskOp)>)
         files
     });
     let recovered = loop {
-        under_way.drain(..).for_each(|op| queue.send(op).expect("the disk waits for operations"));
+        in_flight.drain(..).for_each(|op| queue.send(op).expect("the disk waits for operations"));
         let (op, result) = ended.recv().expect("an operation is under way");
-        match wal.disk_done(op, result, under_way) {
+        match wal.disk_done(op, result, in_flight) {
             Some(StoreEvent::Recovered(recovered)) => break recovered,
             None => {}
             Some(other) => panic!("found {other:?}, expected a recovered log"),
@@ -118,13 +118,13 @@ impl Log for Store {
         self.seq += 1;
         let id = IoId { boot: self.boot, seq: self.seq };
         self.wal.persist(id, self.prepared.take().expect("a batch was prepared"));
-        self.wal.flush(&mut self.under_way);
+        self.wal.flush(&mut self.in_flight);
         loop {
             match self.step() {
                 Some(StoreEvent::Durable(durable)) if durable == id => return,
                 Some(StoreEvent::Durable(_)) | None => {
-                    if self.under_way.is_empty() {
-                        self.wal.flush(&mut self.under_way);
+                    if self.in_flight.is_empty() {
+                        self.wal.flush(&mut self.in_flight);
                     }
                 }
                 Some(other) => panic!("found {other:?}, expected a durable batch"),
@@ -135,23 +135,23 @@ impl Log for Store {
 
 /// The number of bytes that the store writes for a batch.
 pub fn frame_bytes(shape: &Shape) -> usize {
-    let mut under_way = Vec::new();
-    let mut wal = Wal::boot(options(), BootNumber(1), &mut under_way);
-    let carry_out = |wal: &mut Wal, under_way: &mut Vec<(OpId, DiskOp)>| {
+    let mut in_flight = Vec::new();
+    let mut wal = Wal::boot(options(), BootNumber(1), &mut in_flight);
+    let carry_out = |wal: &mut Wal, in_flight: &mut Vec<(OpId, DiskOp)>| {
         let mut written = 0;
-        while let Some((op, what)) = under_way.pop() {
+        while let Some((op, what)) = in_flight.pop() {
             let reply = if what == DiskOp::List { DiskReply::Files(Vec::new()) } else { DiskReply::Done };
             if let DiskOp::WriteSync { bytes, .. } = what {
                 written = bytes.len();
             }
-            wal.disk_done(op, Ok(reply), under_way);
+            wal.disk_done(op, Ok(reply), in_flight);
         }
         written
     };
-    carry_out(&mut wal, &mut under_way);
+    carry_out(&mut wal, &mut in_flight);
     wal.persist(IoId { boot: BootNumber(1), seq: 1 }, batch(0, &shape.payloads()));
-    wal.flush(&mut under_way);
-    carry_out(&mut wal, &mut under_way)
+    wal.flush(&mut in_flight);
+    carry_out(&mut wal, &mut in_flight)
 }
 
 /// The entries that follow an index.

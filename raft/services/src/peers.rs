@@ -22,7 +22,7 @@ pub(crate) const STANDING: &[u8] = b"STANDING1";
 /// The beginning of that answer. The commit log had it first.
 const STAMP: &[u8] = b"LOG1";
 
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 const PAUSE_NS: u64 = 500_000_000;
 
 /// A leader asks again after so many bytes at the latest, because other programs may fill a disk.
@@ -107,7 +107,7 @@ impl Budget {
             let (runs_low, spent) = (self.runs_low.notified(), lock(&self.account).spent);
             let answer = client.local_query(STANDING).await;
             // The appends since the last question may not have reached that member yet.
-            self.hear(id, std::mem::replace(&mut before, spent), answer.ok().map(|(_, bytes)| bytes));
+            self.on_response(id, std::mem::replace(&mut before, spent), answer.ok().map(|(_, bytes)| bytes));
             tokio::select! {
                 biased;
                 () = runs_low => {}
@@ -116,7 +116,7 @@ impl Budget {
         }
     }
 
-    fn hear(&self, id: NodeId, spent: u64, answer: Option<Bytes>) {
+    fn on_response(&self, id: NodeId, spent: u64, answer: Option<Bytes>) {
         let account = &mut *lock(&self.account);
         account.ceilings.remove(&id);
         if let Some(answer) = answer {
@@ -144,7 +144,7 @@ impl<E: Env> Peers<E> {
             (std::mem::take(&mut self.0), || status.members.iter().filter(|member| member.id != status.id));
         for key in others().filter(|it| it.kind != Kind::Witness).filter_map(|it| Some((it.id, it.address.clone()?))) {
             let peer = before.remove(&key).unwrap_or_else(|| {
-                let client = own.of_one(key.0, &key.1).within(own.pace().limit(PATIENCE));
+                let client = own.of_one(key.0, &key.1).within(own.pace().limit(TIMEOUT));
                 Peer(client.clone(), own.env().spawn(Arc::clone(budget).keep_asking(key.0, client)))
             });
             self.0.insert(key, peer);

@@ -259,7 +259,7 @@ pub struct Applier<S> {
     unknown: Option<LogIndex>,
     /// The active mutant and the node's clock.
     #[cfg(feature = "mutants")]
-    planted: mutants::Planted,
+    mutant: mutants::MutantState,
 }
 
 impl<S: StateMachine> Applier<S> {
@@ -273,7 +273,7 @@ impl<S: StateMachine> Applier<S> {
             witness: None,
             unknown: None,
             #[cfg(feature = "mutants")]
-            planted: mutants::Planted::default(),
+            mutant: mutants::MutantState::default(),
         }
     }
 
@@ -334,7 +334,7 @@ impl<S: StateMachine> Applier<S> {
         }
         let digest = self.digest();
         let Self { sessions, machine, .. } = self;
-        machine.persist(&|| note(&snapshot::parts_beside(sessions, digest)));
+        machine.persist(&|| note(&snapshot::engine_parts(sessions, digest)));
     }
 
     /// Digest of everything replicated: index, sessions and state machine.
@@ -411,8 +411,8 @@ impl<S: StateMachine> Applier<S> {
                 }
             }
             Some(Command::Time { passed_ns, expiry_ns }) => {
-                mutant!(self.planted, ExpiryByLocalClock, passed_ns = self.planted.own_passed_ns());
-                mutant!(self.planted, ExpiryKeepsSession, {
+                mutant!(self.mutant, ExpiryByLocalClock, passed_ns = self.mutant.own_passed_ns());
+                mutant!(self.mutant, ExpiryKeepsSession, {
                     self.sessions.forget(index, passed_ns, expiry_ns);
                     return Outcome::Internal;
                 });

@@ -9,13 +9,13 @@ use crate::types::{LocalTime, LogIndex};
 
 /// The active mutant, and the node's clock now and at the last entry with a time.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Planted {
+pub(super) struct MutantState {
     pub bug: Option<Mutant>,
     now: LocalTime,
     last: LocalTime,
 }
 
-impl Planted {
+impl MutantState {
     /// `ExpiryByLocalClock`: the time that has passed on this node's clock.
     pub fn own_passed_ns(&mut self) -> u64 {
         let own_ns = self.now.0.saturating_sub(self.last.0);
@@ -27,7 +27,7 @@ impl Planted {
 impl<S: StateMachine> Applier<S> {
     /// Tells the applier which mutant is active, and the time.
     pub(crate) const fn plant(&mut self, bug: Option<Mutant>, now: LocalTime) {
-        (self.planted.bug, self.planted.now) = (bug, now);
+        (self.mutant.bug, self.mutant.now) = (bug, now);
     }
 }
 

@@ -61,7 +61,7 @@ impl RestoreError {
 }
 
 /// All parts but those of the state machine.
-pub(super) fn parts_beside(sessions: &Sessions, digest: u64) -> Vec<Vec<u8>> {
+pub(super) fn engine_parts(sessions: &Sessions, digest: u64) -> Vec<Vec<u8>> {
     let mut parts = Vec::from_iter(part_of_time(sessions));
     let mut from = Some(SessionId(0));
     while let Some(first) = from {

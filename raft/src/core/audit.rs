@@ -92,8 +92,8 @@ impl Core {
             let can_lead = to != me && members.is_voter(to) && !members.is_witness(to);
             ensure!(can_lead || !members.is_voter(me), "found a leadership transfer to node {to}, which cannot take over");
         }
-        let may_go_on = self.commit == self.log.last().index && leader.handover.is_none() && !self.is_witness();
-        ensure!(!(may_go_on && members.is_joint()), "found a leader that does not finish a membership change");
+        let may_continue = self.commit == self.log.last().index && leader.handover.is_none() && !self.is_witness();
+        ensure!(!(may_continue && members.is_joint()), "found a leader that does not finish a membership change");
         let rounds = [leader.reads.front().map(|read| read.round), self.asked.questions.front().map(|question| question.round)];
         if let Some(round) = rounds.into_iter().flatten().min() {
             ensure!(round <= leader.round, "found reads that wait for round {round}, and no round for them under way");

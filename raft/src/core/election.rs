@@ -7,17 +7,16 @@
 
 use super::lease::Lease;
 use super::progress::Progress;
-use super::quorum;
 use super::role::{Candidate, Leader, Role};
-use super::{Core, Effect, Output};
+use super::{Core, Effect, Output, quorum};
 use crate::entry::{HardState, Payload, Persist};
 use crate::message::{Body, Envelope};
 use crate::observation::{Observation, RoleKind};
 use crate::types::{IoId, LocalTime, LogId, NodeId};
 
 impl Core {
-    /// Starts an election in the next term. Voters that still hear a leader take part only if it `is_handed` over.
-    pub(super) fn campaign(&mut self, now: LocalTime, is_handed: bool, out: &mut impl Output) {
+    /// Starts an election in the next term. Voters that still hear a leader take part only if it `is_transfer` over.
+    pub(super) fn campaign(&mut self, now: LocalTime, is_transfer: bool, out: &mut impl Output) {
         let election_at = self.draw_election_deadline(now);
         let me = self.config.me.node;
         let term = self.hard.term.next();
@@ -29,7 +28,7 @@ impl Core {
         out.push(Effect::Observe(Observation::Voted { term, candidate: me }));
         mutant!(self.config, VoteBeforeFsync, own_vote = IoId::NOTHING);
         let last = self.log.last();
-        let request = if is_handed { Body::RequestHandedVote { last } } else { Body::RequestVote { last } };
+        let request = if is_transfer { Body::RequestHandedVote { last } } else { Body::RequestVote { last } };
         self.ask_voters(&request, own_vote, out);
     }
 

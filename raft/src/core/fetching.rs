@@ -47,10 +47,10 @@ impl Core {
         if self.log.is_damaged() {
             self.note_damage(&entries, out);
         }
-        let mended = if self.log.is_damaged() { self.log.mend(&entries) } else { Vec::new() };
+        let repaired = if self.log.is_damaged() { self.log.mend(&entries) } else { Vec::new() };
         self.log.fill(entries, |id| out.push(Effect::Observe(Observation::RotFound { id })));
-        if !mended.is_empty() {
-            self.on_mended(now, &mended, out);
+        if !repaired.is_empty() {
+            self.on_repaired(now, &repaired, out);
         }
         if self.log.is_damaged() && matches!(self.role, Role::Leader(_)) {
             // A leader must serve every entry. Another node may have a complete log.

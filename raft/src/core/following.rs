@@ -49,9 +49,9 @@ impl Core {
             return;
         }
         self.is_unfed = asked.session == 0;
-        let (prev, entries) = self.behind_head(prev, entries);
+        let (prev, entries) = self.without_purged(prev, entries);
         if !self.log.holds(prev) {
-            if self.is_told(asked.session, prev.index) {
+            if self.is_reported(asked.session, prev.index) {
                 return;
             }
             let hint = self.log.last_not_above(LogId { term: prev.term, index: prev.index.min(self.log.last().index) });
@@ -76,7 +76,7 @@ impl Core {
     }
 
     /// Leaves out entries that this node has purged. They are committed, so the leader has the same ones.
-    fn behind_head(&self, prev: LogId, entries: Entries) -> (LogId, Entries) {
+    fn without_purged(&self, prev: LogId, entries: Entries) -> (LogId, Entries) {
         let head = self.log.head();
         if prev.index >= head.index {
             return (prev, entries); // The common case.
@@ -86,7 +86,7 @@ impl Core {
     }
 
     /// True if the leader was already told that entries before this index are missing.
-    fn is_told(&mut self, session: u32, prev: LogIndex) -> bool {
+    fn is_reported(&mut self, session: u32, prev: LogIndex) -> bool {
         let is_missing = prev > self.log.last().index;
         match &mut self.role {
             Role::Follower(follower) if is_missing => !Gap::must_be_told(&mut follower.gap, session, prev),
@@ -124,7 +124,7 @@ impl Core {
     pub(super) fn truncate(&mut self, last: LogIndex, out: &mut impl Output) {
         let (from, was_damaged) = (self.log.last().index, self.log.is_damaged());
         self.members.truncate(last);
-        mutant!(self.config, StalePayloads, self.remember_behind(last));
+        mutant!(self.config, StalePayloads, self.remember_after(last));
         self.log.truncate(last);
         // Pending writes may have covered entries that are now removed. They prove only that the rest of the log is durable.
         let end = self.log.last();
@@ -140,7 +140,7 @@ impl Core {
         }
         out.push(Effect::Observe(Observation::Truncated { last, from }));
         if was_damaged && !self.log.is_damaged() && end.index > LogIndex(0) {
-            self.tell_of_repair(end, out);
+            self.report_repair(end, out);
         }
         self.persist(Persist::Truncate { last }, out);
     }

@@ -77,7 +77,7 @@ pub enum HandoverError {
 impl Core {
     /// Begins to hand over, to the first member that is ready if none is named.
     #[cold]
-    pub(super) fn on_hand_over(
+    pub(super) fn on_transfer_leadership(
         &mut self,
         now: LocalTime,
         ticket: RequestId,
@@ -98,7 +98,7 @@ impl Core {
                     leader.handover = Some(Handover { ticket, to: best, until: now.plus_ns(within_ns) });
                 }
                 self.attempt = Attempt { named: to, began_at: now, advanced_at: now, ..Attempt::default() };
-                self.go_on_with_handover(now, out);
+                self.continue_transfer(now, out);
             }
         }
     }
@@ -139,10 +139,10 @@ impl Core {
 
     /// Takes the next step of a handover, if this node leads.
     #[inline]
-    pub(super) fn go_on_with_handover(&mut self, now: LocalTime, out: &mut impl Output) {
+    pub(super) fn continue_transfer(&mut self, now: LocalTime, out: &mut impl Output) {
         if let Role::Leader(Leader { handover: Some(handover), .. }) = &self.role {
             if let Err(why) = self.hand_over(now, *handover, out) {
-                self.give_up_handover(why, out);
+                self.abort_transfer(why, out);
             }
         } else if self.is_witness() {
             self.leave_to_replica(now, out);
@@ -205,7 +205,7 @@ impl Core {
         }
     }
 
-    fn give_up_handover(&mut self, why: HandoverError, out: &mut impl Output) {
+    fn abort_transfer(&mut self, why: HandoverError, out: &mut impl Output) {
         if let Role::Leader(leader) = &mut self.role
             && let Some(Handover { ticket, .. }) = leader.handover.take()
         {
@@ -219,12 +219,12 @@ impl Core {
             && self.attempt.paused_at.is_none()
             && !self.attempt.began_at.is_within_ns(self.config.timing.election_timeout_max_ns, now)
         {
-            self.give_up_handover(HandoverError::TooLate(handover.to), out);
+            self.abort_transfer(HandoverError::TooLate(handover.to), out);
         }
     }
 
     /// Tells a member to take over from a leader whose removal is committed. One that is not ready is still better than an election.
-    pub(super) fn hand_over_at_once(&mut self, now: LocalTime, out: &mut impl Output) {
+    pub(super) fn transfer_leadership_at_once(&mut self, now: LocalTime, out: &mut impl Output) {
         // Two members with an order would split the votes.
         let has_ordered = matches!(&self.role, Role::Leader(Leader { handover: Some(handover), .. })
             if self.attempt.paused_at.is_some() && self.has_whole_log(handover.to));
@@ -257,12 +257,12 @@ impl Core {
     #[inline]
     pub(super) fn follow_successor(&mut self, now: LocalTime, out: &mut impl Output) {
         if self.handed.is_some() {
-            self.tell_who_leads(now, out);
+            self.report_leader(now, out);
         }
     }
 
     #[cold]
-    fn tell_who_leads(&mut self, now: LocalTime, out: &mut impl Output) {
+    fn report_leader(&mut self, now: LocalTime, out: &mut impl Output) {
         let (leader, me) = (self.leader(), self.config.me.node);
         let Some(Handover { ticket, to, .. }) = self.handed.take_if(|handed| leader.is_some() || now >= handed.until) else {
             return;

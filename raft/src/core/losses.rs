@@ -20,14 +20,14 @@ pub(super) struct Losses {
     /// The present term, and the last entry that its leader has called both acknowledged and committed.
     pub(super) acknowledged: LogId,
     /// True while an empty log must not lead, because other nodes have other first members.
-    may_not_found: bool,
+    may_not_bootstrap: bool,
 }
 
 #[doc(hidden)]
 impl Core {
     /// Returns whether a log that ends in `last` may lead, for all that this node knows beside its own log.
     pub(super) fn is_fit_to_lead(&self, last: LogId) -> bool {
-        last >= self.losses.floor && !(self.losses.may_not_found && last.index == LogIndex(0))
+        last >= self.losses.floor && !(self.losses.may_not_bootstrap && last.index == LogIndex(0))
     }
 
     /// Returns whether this node does not campaign, and refuses candidates with a log like its own, until it has more entries.
@@ -63,8 +63,8 @@ impl Core {
     }
 
     /// Forbids or allows that an empty log leads.
-    pub(crate) const fn forbid_founding(&mut self, forbids: bool) {
-        self.losses.may_not_found = forbids;
+    pub(crate) const fn forbid_bootstrap(&mut self, forbids: bool) {
+        self.losses.may_not_bootstrap = forbids;
     }
 
     /// Replaces the first members of a node that has no entry.

@@ -310,10 +310,10 @@ impl Core {
 
     /// Goes on with a change, if the step before is committed.
     #[inline]
-    pub(super) fn go_on_with_change(&mut self, now: LocalTime, out: &mut impl Output) {
-        let may_go_on = self.members.since <= self.commit;
-        mutant!(self.config, OverlappingChanges, may_go_on = true);
-        if !self.members.is_settled && matches!(self.role, Role::Leader(_)) && may_go_on {
+    pub(super) fn continue_change(&mut self, now: LocalTime, out: &mut impl Output) {
+        let may_continue = self.members.since <= self.commit;
+        mutant!(self.config, OverlappingChanges, may_continue = true);
+        if !self.members.is_settled && matches!(self.role, Role::Leader(_)) && may_continue {
             self.change_on(now, out);
         }
     }
@@ -403,7 +403,7 @@ impl Core {
     fn leave(&mut self, now: LocalTime, out: &mut impl Output) {
         // The others learn of the commit with this round.
         self.start_round(now, out);
-        self.hand_over_at_once(now, out);
+        self.transfer_leadership_at_once(now, out);
         self.become_follower(now, None, out);
     }
 
@@ -413,9 +413,9 @@ impl Core {
         self.append_as_leader(once(Payload::Configuration(Arc::new(next))), out);
         let Role::Leader(leader) = &mut self.role else { return };
         // The progress of a member's earlier incarnation counts for nothing.
-        let goes_on = |node: NodeId| before.incarnation(node) == self.members.current.incarnation(node);
-        let goes_on = |node: NodeId| mutant!(self.config, RenewalKeepsProgress) || goes_on(node);
-        leader.followers.retain(|(node, _)| !self.members.current.contains(*node) || goes_on(*node));
+        let continues = |node: NodeId| before.incarnation(node) == self.members.current.incarnation(node);
+        let continues = |node: NodeId| mutant!(self.config, RenewalKeepsProgress) || continues(node);
+        leader.followers.retain(|(node, _)| !self.members.current.contains(*node) || continues(*node));
         for node in self.members.current.members() {
             let at = leader.followers.partition_point(|(known, _)| *known < node);
             if node != self.config.me.node && leader.followers.get(at).is_none_or(|(known, _)| *known != node) {
@@ -453,7 +453,7 @@ impl Core {
 
     /// Sends a removed node that campaigns the next entries up to its removal, and the commit index. It asks until it has them all.
     #[cold]
-    pub(super) fn tell_removed(&self, asked: &Envelope, body: &Body, out: &mut impl Output) {
+    pub(super) fn notify_removed(&self, asked: &Envelope, body: &Body, out: &mut impl Output) {
         let (Role::Leader(leader), Body::RequestPreVote { last, .. } | Body::RequestVote { last }) = (&self.role, body) else {
             return;
         };

@@ -2,7 +2,7 @@
 //!
 //! This file has the state, the dispatch on the input, and functions that every concern needs (terms, sending).
 //! `interface` has the inputs and effects. The concerns: [`pre_vote`], [`election`], [`stickiness`], [`validation`],
-//! [`replication`], [`following`], [`commit`], [`snapshots`], [`membership`], [`check_quorum`], [`own_disk`], [`fetching`], [`mending`],
+//! [`replication`], [`following`], [`commit`], [`snapshots`], [`membership`], [`check_quorum`], [`own_disk`], [`fetching`], [`repair`],
 //! [`handover`], [`witness`], [`read`], [`lease`], [`follower_read`]. The persistent stream: `io`. The pure leaves: [`quorum`], [`progress`], [`inflight`], [`role`].
 //! Not here: sessions and state machines ([`crate::applier`]), disks ([`crate::store`]).
 //!
@@ -26,7 +26,6 @@ mod io;
 pub mod lease;
 mod losses;
 pub mod membership;
-pub mod mending;
 #[cfg(feature = "mutants")]
 mod mutants;
 pub mod own_disk;
@@ -36,6 +35,7 @@ pub mod quorum;
 pub mod random;
 pub mod read;
 mod readiness;
+pub mod repair;
 pub mod replication;
 #[doc(hidden)]
 pub mod role;
@@ -46,22 +46,21 @@ mod tests;
 pub mod validation;
 pub mod witness;
 
-#[expect(deprecated, reason = "they stay for those who use them")]
-pub use crate::deprecated::{doubt, loyalty};
-
 use self::follower_read::Asked;
 use self::handover::{Attempt, Handover};
 pub use self::interface::{Effect, Input, Output, Proposal, Proposals, RequestError, Restored};
 use self::io::Io;
 use self::losses::Losses;
 use self::membership::Members;
-use self::mending::Mending;
 use self::random::Random;
 use self::readiness::{QUESTION, Readiness};
+use self::repair::Repairs;
 use self::role::{Follower, Role};
 pub use self::snapshots::SnapshotInput;
 use self::witness::Witness;
 use crate::config::{Config, Limits};
+#[expect(deprecated, reason = "they stay for those who use them")]
+pub use crate::deprecated::{doubt, loyalty};
 use crate::entry::HardState;
 use crate::limit::{Bound, Limit};
 use crate::log_view::LogView;
@@ -102,7 +101,7 @@ pub struct Core {
     lacks: Option<LogId>,
     members: Members,
     /// Set while the log is damaged, or another member's request waits for this disk.
-    mending: Option<Box<Mending>>,
+    repairs: Option<Box<Repairs>>,
     commit: LogIndex,
     /// Payload bytes of committed entries that the node has not applied.
     unapplied_bytes: u64,
@@ -146,7 +145,7 @@ impl Core {
             parts_ahead_bytes: 0,
             lacks: None,
             members,
-            mending: None,
+            repairs: None,
             commit: LogIndex(0),
             unapplied_bytes: 0,
             asked: Asked::new(boot.number),
@@ -181,13 +180,13 @@ impl Core {
             Input::FollowerRead { ticket } => self.on_follower_read(now, ticket, out),
             Input::Campaign { ticket } => self.on_campaign(now, ticket, out),
             Input::Change { ticket, change } => self.on_change(now, ticket, &change, out),
-            Input::HandOver { ticket, to, within_ns } => self.on_hand_over(now, ticket, to, within_ns, out),
+            Input::HandOver { ticket, to, within_ns } => self.on_transfer_leadership(now, ticket, to, within_ns, out),
             Input::Durable(id) => self.on_durable(now, id, out),
             Input::Fetched(entries) => self.on_fetched(now, entries, out),
             Input::Snapshot(input) => self.on_snapshot_input(now, input, out),
             Input::DiskFailed => self.on_disk_failed(now, out),
         }
-        self.go_on_with_change(now, out);
+        self.continue_change(now, out);
         self.refuse_reads_of_another_leadership(out);
         self.follow_successor(now, out);
         self.persist_hard_state_if_changed(out);
@@ -304,12 +303,12 @@ impl Core {
         if let Some(reason) = refusal {
             out.push(Effect::Observe(Observation::Refused { reason }));
             if reason == Refusal::LeaderIsAlive {
-                self.tell_removed(&envelope, &body, out);
+                self.notify_removed(&envelope, &body, out);
             }
             return;
         }
         mutant!(self.config, OldVotesCount | HeartbeatAckTermIgnored | PurgedAppendTruncates | PreVoteIgnoresTerms, {
-            if self.mishears(now, &envelope, &body, out) {
+            if self.mishandles(now, &envelope, &body, out) {
                 return;
             }
         });

@@ -40,7 +40,7 @@ impl Core {
     }
 
     /// Lets the active mutant handle a message. True if it did, and the regular code must not.
-    pub(super) fn mishears(&mut self, now: LocalTime, envelope: &Envelope, body: &Body, out: &mut impl Output) -> bool {
+    pub(super) fn mishandles(&mut self, now: LocalTime, envelope: &Envelope, body: &Body, out: &mut impl Output) -> bool {
         match (self.config.bug, body) {
             (Some(Mutant::OldVotesCount), Body::Vote { granted }) if envelope.term < self.hard.term => {
                 self.on_vote(now, envelope.from.node, *granted, out);
@@ -77,7 +77,7 @@ impl Core {
     }
 
     /// `StalePayloads`: remembers the payloads that are about to be truncated.
-    pub(super) fn remember_behind(&mut self, last: LogIndex) {
+    pub(super) fn remember_after(&mut self, last: LogIndex) {
         let removed = (last.0 + 1..=self.log.last().index.0).map(LogIndex);
         let payloads = removed.filter_map(|index| match self.log.payload(index) {
             View::Ready(payload) => Some((index, payload.clone())),

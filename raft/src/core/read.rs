@@ -6,9 +6,8 @@
 //! under way share the next one. Not here: waiting until the index is applied
 //! ([`crate::node`]).
 
-use super::quorum;
 use super::role::{PendingRead, Role};
-use super::{Core, Effect, Output, RequestError};
+use super::{Core, Effect, Output, RequestError, quorum};
 use crate::limit::Limit;
 use crate::message::Body;
 use crate::observation::Observation;
@@ -88,7 +87,7 @@ impl Core {
             leader.followers = targets;
         }
         // Not only when a heartbeat is due: steady reads postpone it.
-        self.go_on_with_handover(now, out);
+        self.continue_transfer(now, out);
         self.confirm_rounds(now, out);
     }
 

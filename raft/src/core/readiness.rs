@@ -66,7 +66,7 @@ impl Core {
         if let Some(goal) = self.readiness.goal.as_mut().filter(|goal| applied >= goal.applied && !goal.answered.contains(&from))
         {
             goal.answered.push(from);
-            self.go_on_with_handover(now, out);
+            self.continue_transfer(now, out);
         }
     }
 

@@ -179,7 +179,7 @@ impl Core {
             at_hand.and_then(|entries| Some(EntryRun::of(entries.first()?.id.index, entries))).filter(|run| self.fits(run));
         self.with_followers(|core, round, followers| {
             for (node, progress) in followers {
-                core.feed(*node, progress, round, &mut run, out);
+                core.send_entries(*node, progress, round, &mut run, out);
             }
         });
     }
@@ -188,7 +188,7 @@ impl Core {
     fn replicate_to(&mut self, node: NodeId, out: &mut impl Output) {
         self.with_followers(|core, round, followers| {
             if let Some((_, progress)) = followers.iter_mut().find(|(id, _)| *id == node) {
-                core.feed(node, progress, round, &mut None, out);
+                core.send_entries(node, progress, round, &mut None, out);
             }
         });
     }
@@ -206,7 +206,14 @@ impl Core {
     }
 
     /// Sends a follower the entries that it may be sent. `run` is the run that was sent last, to be shared if it fits.
-    fn feed(&mut self, to: NodeId, progress: &mut Progress, round: u64, run: &mut Option<EntryRun>, out: &mut impl Output) {
+    fn send_entries(
+        &mut self,
+        to: NodeId,
+        progress: &mut Progress,
+        round: u64,
+        run: &mut Option<EntryRun>,
+        out: &mut impl Output,
+    ) {
         let head = self.log.head().index;
         if progress.next <= head {
             match progress.snapshot() {
@@ -300,7 +307,7 @@ impl Core {
         self.note_matched(answer, matched, out);
         self.acknowledge_round(now, answer.from.node, answer.round, out);
         self.replicate_to(answer.from.node, out);
-        self.go_on_with_handover(now, out);
+        self.continue_transfer(now, out);
     }
 
     /// Notes an acknowledgement, which is true in every session of its term, unless the follower has lost entries since.
@@ -365,7 +372,7 @@ impl Core {
     /// Returns whether an answer to a heartbeat has no news, and comes from a follower that a snapshot must still repair.
     fn repairs(&mut self, follower: NodeId, matched: LogIndex) -> bool {
         let Role::Leader(leader) = &mut self.role else { return false };
-        leader.progress_mut(follower).is_some_and(|progress| progress.goes_on_with_repair() && matched <= progress.matched)
+        leader.progress_mut(follower).is_some_and(|progress| progress.continues_repair() && matched <= progress.matched)
             && self.has_snapshot_for(follower)
     }
 

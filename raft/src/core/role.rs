@@ -115,7 +115,7 @@ pub struct Candidate {
     pub granted: Vec<NodeId>,
     /// The write of the vote for itself. The vote counts when this write is durable.
     pub own_vote: IoId,
-    /// A damaged entry of its own, and the members that lack it in this term, each once ([`super::mending`]).
+    /// A damaged entry of its own, and the members that lack it in this term, each once ([`super::repair`]).
     pub lacking: (LogId, Vec<NodeId>),
     /// The time to try again.
     pub election_at: LocalTime,

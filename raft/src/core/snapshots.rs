@@ -11,7 +11,7 @@
 //! ```
 //!
 //! A follower also asks for a snapshot if it cannot apply a committed entry whose payload is damaged on its disk, and the leader does
-//! not give it the entry, or its disk cannot be repaired ([`super::mending`]). Its answers to heartbeats then come with a
+//! not give it the entry, or its disk cannot be repaired ([`super::repair`]). Its answers to heartbeats then come with a
 //! `SnapshotAck` that names the entry by its index. So does a follower whose snapshot is damaged, because nothing else has the
 //! entries before its log. It votes, and does not campaign. An entry that cannot be repaired need not be known as committed: the
 //! leader sends the snapshot once it has applied that entry.
@@ -87,7 +87,7 @@ impl Core {
                 if let Role::Leader(leader) = &mut self.role {
                     leader.followers.iter_mut().for_each(|(_, progress)| progress.compare_lag(through, self.log.last().index));
                 }
-                let through = through.min(self.needed_behind(now));
+                let through = through.min(self.needed_after(now));
                 if let Some(through) = self.log.id_at(through).filter(|_| through > self.log.head().index) {
                     self.purge(through, out);
                 }
@@ -154,7 +154,7 @@ impl Core {
     }
 
     /// Those whose first part was sent several times in vain, although the follower answers heartbeats.
-    pub(crate) fn ignored_shipments(&self) -> impl Iterator<Item = (NodeId, LogId)> + '_ {
+    pub(crate) fn ignored_transfers(&self) -> impl Iterator<Item = (NodeId, LogId)> + '_ {
         let is_ignored =
             |to| matches!(&self.role, Role::Leader(leader) if leader.progress(to).is_some_and(Progress::ignores_snapshot));
         self.shipments().filter(move |(to, ..)| is_ignored(*to)).map(|(to, last, _)| (to, last))
@@ -162,7 +162,7 @@ impl Core {
 
     /// An index behind which the log is still needed: followers that receive a snapshot, or have just got one, go on there.
     /// Those that are not heard any more or cannot store it do not count, or the log would grow for ever.
-    fn needed_behind(&self, now: LocalTime) -> LogIndex {
+    fn needed_after(&self, now: LocalTime) -> LogIndex {
         let Role::Leader(leader) = &self.role else { return LogIndex(u64::MAX) };
         let span_ns = self.config.timing.election_timeout_max_ns;
         let heard = leader.followers.iter().filter(|(_, progress)| progress.heard_at.is_within_ns(span_ns, now));
@@ -215,7 +215,7 @@ impl Core {
         // The node's own hashes are wrong behind an entry that was damaged when it started.
         self.log.know_hash(last.index, hash);
         if was_damaged {
-            self.tell_of_repair(last, out);
+            self.report_repair(last, out);
         }
         if let Some(asked) = asked.filter(|asked| asked.term == self.hard.term) {
             if let Role::Follower(follower) = &mut self.role {
@@ -228,7 +228,7 @@ impl Core {
 
     /// Reports the entries behind a snapshot that replaced a damaged one, unless there is another damaged one.
     #[cold]
-    pub(super) fn tell_of_repair(&self, last: LogId, out: &mut impl Output) {
+    pub(super) fn report_repair(&self, last: LogId, out: &mut impl Output) {
         let behind = || self.log.iter().filter(|(id, _)| id.index > last.index);
         if behind().any(|(_, payload)| matches!(payload, View::Damaged(_))) {
             return;
@@ -319,7 +319,7 @@ impl Core {
 
     /// Asks the leader for a snapshot, if this follower cannot go on without one.
     pub(super) fn ask_for_snapshot(&self, asked: Envelope, out: &mut impl Output) {
-        let stays_damaged = self.seeks_in_vain() || self.mends_in_vain();
+        let stays_damaged = self.seeks_in_vain() || self.repairs_in_vain();
         let lacks = self.lacks.filter(|_| self.lacks_state() || stays_damaged);
         // It does not acknowledge a damaged entry, so it never learns that the others have committed that one.
         let blocks = || self.log.lost_behind(self.commit).filter(|_| stays_damaged);

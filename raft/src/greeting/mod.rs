@@ -23,7 +23,7 @@ pub struct Greeting {
     pub(crate) purpose: Purpose,
     pub(crate) history: History,
     pub(crate) position: Position,
-    pub(crate) founding: Founding,
+    pub(crate) bootstrap: Bootstrap,
     /// The last entry that the sender has applied, and the digest of its state there.
     pub(crate) applied: Option<(LogIndex, u64)>,
     /// The sender's conclusion from the last greeting of the receiver.
@@ -75,11 +75,11 @@ pub(crate) struct Position {
 
 /// The members with which a node's cluster began, as far as the node knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Founding {
+pub(crate) enum Bootstrap {
     /// The node has no entry and has met no cluster. Its settings name these members.
     Proposed(Configuration),
     /// The cluster began with these members.
-    Founded(Configuration),
+    Bootstrapped(Configuration),
     /// An older release founded the cluster. These are its present members, and the first ones by this node's settings.
     Unknown { members: Configuration, first: Configuration },
 }
@@ -166,11 +166,11 @@ impl Position {
     }
 }
 
-impl Founding {
+impl Bootstrap {
     pub fn write(&self, to: &mut Writer) {
         match self {
             Self::Proposed(members) => to.number(0).members(members),
-            Self::Founded(members) => to.number(1).members(members),
+            Self::Bootstrapped(members) => to.number(1).members(members),
             Self::Unknown { members, first } => to.number(2).members(members).members(first),
         };
     }
@@ -178,7 +178,7 @@ impl Founding {
     pub fn read(from: &mut Reader) -> Option<Self> {
         match (from.number()?, from.members()?) {
             (0, members) => Some(Self::Proposed(members)),
-            (1, members) => Some(Self::Founded(members)),
+            (1, members) => Some(Self::Bootstrapped(members)),
             (2, members) => Some(Self::Unknown { members, first: from.members()? }),
             _ => None,
         }
@@ -193,7 +193,7 @@ impl Greeting {
         to.number(self.purpose as u64);
         self.history.write(&mut to);
         self.position.write(&mut to);
-        self.founding.write(&mut to);
+        self.bootstrap.write(&mut to);
         to.optional(self.applied, |to, (index, digest)| _ = to.number(index.0).number(digest));
         to.optional(self.opinion, |to, Opinion { start, objection, committed, differs_at }| {
             to.number(start.0.into()).number(Objection::number(objection)).id(committed).number(differs_at.0);
@@ -210,7 +210,7 @@ impl Greeting {
             purpose: *purposes.get(usize::try_from(from.number()?).ok()?)?,
             history: History::read(from)?,
             position: Position::read(from)?,
-            founding: Founding::read(from)?,
+            bootstrap: Bootstrap::read(from)?,
             applied: from.optional(|from| Some((LogIndex(from.number()?), from.number()?)))?,
             opinion: from.optional(|from| {
                 let (start, objection) = (from.tag()?, Objection::of_number(from.number()?));

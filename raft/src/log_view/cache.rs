@@ -54,7 +54,7 @@ impl Cache {
     }
 
     /// Begins a new window behind an entry at the log's end. Its payload is not in memory, and the window has no gaps.
-    pub(super) fn begin_behind(&mut self, index: LogIndex) {
+    pub(super) fn begin_after(&mut self, index: LogIndex) {
         if self.bytes > self.fetched_bytes {
             self.fetched.push_back((LogIndex(self.before_window + 1), index.prev()));
             self.fetched_bytes = self.bytes;

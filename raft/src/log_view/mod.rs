@@ -201,16 +201,16 @@ impl LogView {
 
     /// Notes that the disk has the payloads of some entries again. Returns those that were lost here.
     pub fn mend(&mut self, entries: &[StoredEntry]) -> Vec<LogId> {
-        let mut mended = Vec::new();
+        let mut repaired = Vec::new();
         for StoredEntry { id, payload } in entries {
             let (Some(payload), Ok(at)) = (payload, self.lost.binary_search(&id.index)) else { continue };
             let Some(position) = self.position(id.index).filter(|_| self.holds(*id)) else { continue };
             self.lost.remove(at);
             self.correct_hashes(*id, payload);
             self.take_back(position, *id, payload);
-            mended.push(*id);
+            repaired.push(*id);
         }
-        mended
+        repaired
     }
 
     fn take_back(&mut self, position: usize, id: LogId, payload: &Payload) {
@@ -276,7 +276,7 @@ impl LogView {
     /// # Panics
     /// If its index or term does not follow.
     pub fn append_stored(&mut self, id: LogId, payload_bytes: u64, digest: u64) {
-        self.cache.begin_behind(id.index);
+        self.cache.begin_after(id.index);
         let hash = prefix_hash(self.last_hash(), id, digest);
         self.payloads.push_absent();
         self.push(id, payload_bytes, hash);

@@ -17,6 +17,8 @@
 use std::mem::take;
 use std::ops::Range;
 
+use super::persisted::Begun;
+use super::{Node, NodePhase, Running, persisted};
 use crate::applier::{Applier, Outcome, StateMachine};
 use crate::config::Config;
 use crate::core::Core;
@@ -30,9 +32,6 @@ use crate::process::Effects;
 use crate::store::snapshot::SnapshotHeader;
 use crate::store::wal::Wal;
 use crate::types::{LocalTime, LogId, LogIndex};
-
-use super::persisted::Begun;
-use super::{Node, NodePhase, Running, persisted};
 
 /// The moment at which a node applies committed entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -186,14 +185,14 @@ impl<S: StateMachine> Job<S> {
         &self.applier
     }
 
-    /// Applies the commands, at least one of them, until `goes_on` returns false. The others stay with the node.
-    pub fn run(&mut self, mut goes_on: impl FnMut() -> bool) {
+    /// Applies the commands, at least one of them, until `continues` returns false. The others stay with the node.
+    pub fn run(&mut self, mut continues: impl FnMut() -> bool) {
         if let Some((header, needs_file)) = self.saves.take() {
             self.saved = Some(persisted::begin(&mut self.applier, header, needs_file));
         }
         for Entry { id, payload } in self.entries.drain(..) {
             self.done.push(Applied::by(&mut self.applier, id, &payload));
-            if !goes_on() {
+            if !continues() {
                 break;
             }
         }

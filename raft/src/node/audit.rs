@@ -120,7 +120,7 @@ impl<S: StateMachine> Node<S> {
             ("bytes that hold commands back", usize::try_from(running.core.unapplied_bytes()).unwrap_or(usize::MAX)),
             ("files that only need to be removed", running.snapshots.garbage() + self.store.purged_segments()),
         ];
-        let is_receiving = running.snapshots.under_way().is_some_and(|snapshot| snapshot.work == Work::Receiving);
+        let is_receiving = running.snapshots.in_flight().is_some_and(|snapshot| snapshot.work == Work::Receiving);
         let is_due = running.snapshots.schedule.is_due(running.seat.applied());
         waits.push(("snapshots behind a transfer", usize::from(is_receiving && is_due)));
         if let Role::Leader(leader) = running.core.role() {

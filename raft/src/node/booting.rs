@@ -12,7 +12,7 @@ use super::restore::{Restore, Restored};
 use super::snapshots::Snapshots;
 use super::unreadable::Unreadable;
 use super::waiting::Waiting;
-use super::{EffectSink, HaltReason, Node, NodeConfig, NodePhase, Running, UnderWay, Work, arriving, persisted};
+use super::{EffectSink, HaltReason, Node, NodeConfig, NodePhase, Running, UnderWay, Work, persisted, receiving};
 use crate::applier::{Applier, StateMachine};
 use crate::core::{self, Core};
 use crate::entry::Payload;
@@ -61,19 +61,19 @@ impl<S: StateMachine> Booting<S> {
         let newest = snapshots.filter(|last| fits(&recovered.log, *last) && skipped.iter().all(|(other, _)| other != last)).max();
         let Some(last) = newest else { return Next::StartsEmpty(Box::new(recovered), skipped) };
         let restore = Restore::begin(last);
-        let reading = store.start_beside(restore.next_read(), out);
+        let reading = store.start_background_op(restore.next_read(), out);
         Next::Reads(Box::new(Self { recovered, restore, reading, rereads: Rereads::default(), skipped }))
     }
 
     /// The snapshot that is being restored.
-    pub fn under_way(&self) -> UnderWay {
+    pub fn in_flight(&self) -> UnderWay {
         let last = self.restore.last();
         let total_bytes = self.recovered.snapshots.iter().find(|(found, _)| *found == last).map(|(_, bytes)| *bytes);
         UnderWay { work: Work::Restoring, last, bytes: self.restore.bytes(), total_bytes }
     }
 
     /// Returns whether an operation reads the snapshot.
-    pub fn is_under_way(&self, op: OpId) -> bool {
+    pub fn is_in_flight(&self, op: OpId) -> bool {
         self.reading == op
     }
 
@@ -100,7 +100,7 @@ impl<S: StateMachine> Booting<S> {
                 self.restore = Restore::begin(self.restore.last());
             }
         }
-        self.reading = store.start_beside(self.restore.next_read(), out);
+        self.reading = store.start_background_op(self.restore.next_read(), out);
         Next::Reads(self)
     }
 }
@@ -201,7 +201,7 @@ impl<S: StateMachine> Node<S> {
             applier.map_or_else(|| Applier::new(self.config.machine.fresh(), &self.config.raft.limits), |applier| *applier);
         let mut core = Core::new(self.config.raft.clone(), boot, core::Restored { hard_state, log });
         self.identity.iter().for_each(|identity| core.sign_with(identity.tag()));
-        core.take_parts_ahead(arriving::room_bytes(&self.config.raft.limits));
+        core.take_parts_ahead(receiving::room_bytes(&self.config.raft.limits));
         core.probe_disks();
         if self.config.machine.streams_snapshots() && self.config.machine.has_light_snapshots() {
             self.store.try_room();

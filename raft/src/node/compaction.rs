@@ -31,7 +31,7 @@ impl<S: StateMachine> Node<S> {
                 self.step(now, core::Input::Snapshot(SnapshotInput::Read { to, part: None }), out);
             }
             News::Counted(counted) => self.on_counted(now, counted, out),
-            News::Dropped(last) => self.tell_of_no_snapshot(last, out),
+            News::Dropped(last) => self.log_no_snapshot(last, out),
             News::Restored(applier, header, asked) => self.take_over(now, Some(applier), &header, Some(asked), out),
             News::Taken(last) => {
                 out.observe(Observation::SnapshotTaken { last });
@@ -51,7 +51,7 @@ impl<S: StateMachine> Node<S> {
     /// Offers the newest snapshot to followers whose guard has no room for an older one. That one would keep its file and the log.
     fn replace_ignored(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         let Some(core) = self.core().filter(|_| self.trailing_bytes.is_some()) else { return };
-        for (to, _) in Vec::from_iter(core.ignored_shipments()) {
+        for (to, _) in Vec::from_iter(core.ignored_transfers()) {
             self.step(now, core::Input::Snapshot(SnapshotInput::Read { to, part: None }), out);
         }
     }
@@ -76,7 +76,7 @@ impl<S: StateMachine> Node<S> {
     }
 
     #[cold]
-    fn tell_of_no_snapshot(&mut self, last: LogId, out: &mut Effects<Self>) {
+    fn log_no_snapshot(&mut self, last: LogId, out: &mut Effects<Self>) {
         out.observe(Observation::SnapshotDropped { last });
         let NodePhase::Running(running) = &mut self.phase else { return };
         running.refuse_snapshots(out);
@@ -203,7 +203,7 @@ impl<S: StateMachine> Node<S> {
                 running.snapshots.answer(last.index, out);
             } else {
                 running.snapshots.schedule.take_no_more();
-                self.tell_of_no_snapshot(last, out);
+                self.log_no_snapshot(last, out);
             }
         }
         mutant!(self.config.raft, PurgeBeforeSnapshot, self.purge_early(now, last, out));

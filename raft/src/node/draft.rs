@@ -4,7 +4,7 @@
 
 use bytes::Bytes;
 
-use super::arriving::Arriving;
+use super::receiving::Arriving;
 use super::restore::Restore;
 use crate::applier::StateMachine;
 use crate::applier::snapshot::{PART_BYTES, Saving};

@@ -90,7 +90,7 @@ impl Kept {
     }
 
     /// Takes out the damaged snapshots that are newer than this one.
-    pub fn take_damaged_behind(&mut self, last: LogId) -> Vec<LogId> {
+    pub fn take_damaged_after(&mut self, last: LogId) -> Vec<LogId> {
         let damaged = Vec::from_iter(self.damaged.extract_if(.., |damaged| *damaged > last));
         damaged.iter().for_each(|damaged| self.forget(*damaged));
         damaged

@@ -83,7 +83,7 @@ impl<S: StateMachine> Node<S> {
         let scale = Scale::of(&self.config.raft.timing);
         snapshots.streams.remove_idle(now, scale, |last| core.is_sending(last), |last| snapshots.backups.holds(last));
         // A follower without room ignores the first part. The log must not grow for it, and a later state may be smaller.
-        for (to, sent) in Vec::from_iter(core.ignored_shipments()) {
+        for (to, sent) in Vec::from_iter(core.ignored_transfers()) {
             if sent.index < snapshots.schedule.latest() && snapshots.streams.withdraw(sent, now) {
                 core.offer_snapshot(core.log().id_at(snapshots.schedule.latest()).unwrap_or(sent));
                 snapshots.sending.want(Wanted { to, last: sent, offset: 0 });

@@ -7,7 +7,6 @@
 
 mod answers;
 mod applying;
-mod arriving;
 mod audit;
 mod backups;
 mod booting;
@@ -17,6 +16,7 @@ mod draft;
 mod folder;
 mod halt;
 mod identity;
+mod in_flight;
 mod intake;
 mod kept;
 mod light;
@@ -26,6 +26,7 @@ mod log_time;
 mod mutants;
 mod outbox;
 mod persisted;
+mod receiving;
 mod releases;
 pub mod request;
 mod reserve;
@@ -37,7 +38,6 @@ mod snapshots;
 mod status;
 mod stream;
 mod turns;
-mod under_way;
 mod unreadable;
 mod waiting;
 mod witness;
@@ -53,6 +53,7 @@ pub(crate) use self::halt::HaltReason;
 #[doc(hidden)]
 pub use self::identity::remembered;
 use self::identity::{Digests, Identity, Opening};
+pub use self::in_flight::{UnderWay, Work};
 use self::log_time::{NOBODY, Written};
 use self::outbox::Outbox;
 use self::releases::Lacking;
@@ -62,7 +63,6 @@ use self::sending::Wanted;
 use self::snapshots::Snapshots;
 #[cfg(feature = "driver")]
 pub(crate) use self::stream::is_pause;
-pub use self::under_way::{UnderWay, Work};
 use self::unreadable::Unreadable;
 use self::waiting::Waiting;
 #[cfg(feature = "driver")]
@@ -193,7 +193,7 @@ impl<S: StateMachine> Process for Node<S> {
             Input::DiskDone { op, result } => {
                 return match self.store.take_durable(op, &result) {
                     Some(id) => self.on_durable(now, id, out),
-                    None if self.take_beside(now, op, &result, out) => {}
+                    None if self.finish_background_op(now, op, &result, out) => {}
                     None => {
                         if let NodePhase::Running(running) = &mut self.phase
                             && result.is_ok()
@@ -317,9 +317,9 @@ impl<S: StateMachine> Node<S> {
     #[must_use]
     pub fn is_of_snapshot(&self, op: OpId) -> bool {
         match &self.phase {
-            NodePhase::Restoring(booting) => booting.is_under_way(op),
+            NodePhase::Restoring(booting) => booting.is_in_flight(op),
             NodePhase::Running(running) => {
-                running.snapshots.is_under_way(op)
+                running.snapshots.is_in_flight(op)
                     || running.rereads_with(op)
                     || self.identity.as_ref().is_some_and(|identity| identity.is_writing(op))
             }
@@ -374,7 +374,13 @@ impl<S: StateMachine> Node<S> {
 
     /// Takes the end of an operation that is not the log's. False if it is the log's.
     #[cold]
-    fn take_beside(&mut self, now: LocalTime, op: OpId, result: &Result<DiskReply, DiskError>, out: &mut Effects<Self>) -> bool {
+    fn finish_background_op(
+        &mut self,
+        now: LocalTime,
+        op: OpId,
+        result: &Result<DiskReply, DiskError>,
+        out: &mut Effects<Self>,
+    ) -> bool {
         if let failed @ Some(_) = self.store.note_end(op, result, out) {
             self.on_store_event(now, failed, out);
             return true;

@@ -1,6 +1,6 @@
 //! Restores a state machine from the bytes of a snapshot, which come from the disk or from a leader.
 //!
-//! Not here: the choice of the snapshot ([`super::booting`]), the parts from a leader ([`super::arriving`]).
+//! Not here: the choice of the snapshot ([`super::booting`]), the parts from a leader ([`super::receiving`]).
 
 use bytes::Bytes;
 

@@ -33,7 +33,7 @@ impl Schedule {
     /// The schedule of the settings, behind a snapshot up to `latest`.
     pub fn behind<S>(config: &NodeConfig<S>, latest: LogIndex) -> Self {
         let bytes_max = Some(config.raft.snapshots.bytes).filter(|bytes| *bytes > 0).unwrap_or(u64::MAX);
-        Self { latest, turn: due_behind(config, latest), needed: NEVER, bytes: 0, bytes_max, bytes_min: 0, members_since: None }
+        Self { latest, turn: due_after(config, latest), needed: NEVER, bytes: 0, bytes_max, bytes_min: 0, members_since: None }
     }
 
     /// Finds this node's turn among the present members. They take their snapshots at different times, so that they are never all
@@ -94,7 +94,7 @@ impl Schedule {
     /// Lets the next snapshot be taken as soon as it frees a further segment of the log.
     #[cold]
     pub fn free_a_segment(&mut self, store: &Wal) {
-        store.segment_end_behind(self.latest).into_iter().for_each(|end| self.take_by(end));
+        store.segment_end_after(self.latest).into_iter().for_each(|end| self.take_by(end));
     }
 
     /// Lets no further snapshot become due by its entries.
@@ -113,7 +113,7 @@ impl Schedule {
 }
 
 /// The applied index by which the next snapshot is taken, whatever the node's turn.
-pub(super) const fn due_behind<S>(config: &NodeConfig<S>, last: LogIndex) -> LogIndex {
+pub(super) const fn due_after<S>(config: &NodeConfig<S>, last: LogIndex) -> LogIndex {
     match config.raft.snapshots.entries {
         0 => NEVER,
         entries => LogIndex(last.0.saturating_add(entries)),

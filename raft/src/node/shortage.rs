@@ -26,7 +26,7 @@ impl<S: StateMachine> Running<S> {
     /// first snapshot may free next to nothing. The record of that purge could take the last room for a segment.
     pub(super) fn purges_later(&self, store: &Wal, last: LogIndex) -> bool {
         let is_waiting = self.snapshots.room() == Room::Short && self.core.leader().is_none() && !self.core.log().is_damaged();
-        is_waiting && store.segments_up_to(last) <= 1 && store.segment_end_behind(last).is_some()
+        is_waiting && store.segments_up_to(last) <= 1 && store.segment_end_after(last).is_some()
     }
 
     /// Returns whether the log must wait before it begins a segment. It waits only for work that needs no further write of the log.

@@ -15,22 +15,22 @@
 //! snapshot is behind, and no commit waits for its log.
 //!
 //! Not here: when a follower needs one ([`crate::core::snapshots`]), the bytes ([`crate::store::snapshot`]).
-//! Read next: [`super::kept`], [`super::draft`], [`super::arriving`], [`super::sending`], [`super::restore`].
+//! Read next: [`super::kept`], [`super::draft`], [`super::receiving`], [`super::sending`], [`super::restore`].
 
 use bytes::Bytes;
 
-use super::arriving::{self, Arriving};
 use super::backups::Backups;
 use super::draft::{Draft, Source, Step, piece_of_state};
 use super::kept::{Files, Kept};
+use super::receiving::Arriving;
 use super::request::Reply;
 use super::reserve::{Reserve, Room};
 use super::restore::{Restore, Restored};
-use super::schedule::{Schedule, due_behind};
+use super::schedule::{Schedule, due_after};
 use super::sending::{Reading, Sending, Wanted};
 use super::stream::{self, Streams};
 use super::turns::{PIECES_MAX, Turns};
-use super::{Node, NodeConfig, UnderWay, Work};
+use super::{Node, NodeConfig, UnderWay, Work, receiving};
 use crate::applier::snapshot::Saving;
 use crate::applier::{Applier, StateMachine};
 use crate::core::SnapshotInput;
@@ -38,9 +38,10 @@ use crate::core::audit::ensure;
 use crate::log_view::LogView;
 use crate::message::{Envelope, SnapshotPart};
 use crate::process::{DiskError, DiskOp, DiskReply, Effect, Effects, FileName, OpId, RequestId};
+use crate::store::Output;
 use crate::store::rereads::Condition;
 use crate::store::snapshot::{SnapshotHeader, file_name, parse_name, part_name, put_record};
-use crate::store::{Output, wal::Wal};
+use crate::store::wal::Wal;
 use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 
 /// One of so many parts from a leader is synced, with all before it. A restart forgets the others.
@@ -141,7 +142,7 @@ impl<S: StateMachine> Snapshots<S> {
             removes: false,
             sending: Sending::default(),
             answer: None,
-            room_bytes: arriving::room_bytes(&config.raft.limits),
+            room_bytes: receiving::room_bytes(&config.raft.limits),
             reserve,
             is_proportional: false,
             has_streams: light.is_some() && config.machine.streams_snapshots(),
@@ -165,7 +166,7 @@ impl<S: StateMachine> Snapshots<S> {
     }
 
     /// The snapshot that is being taken, received or restored.
-    pub fn under_way(&self) -> Option<UnderWay> {
+    pub fn in_flight(&self) -> Option<UnderWay> {
         if let Some((last, bytes, _)) = self.streams.counting() {
             return Some(UnderWay { work: Work::Taking, last, bytes, total_bytes: None });
         }
@@ -359,7 +360,7 @@ impl<S: StateMachine> Snapshots<S> {
     }
 
     /// Returns whether an operation is one of a snapshot.
-    pub fn is_under_way(&self, op: OpId) -> bool {
+    pub fn is_in_flight(&self, op: OpId) -> bool {
         self.writing == Some(op) || self.sending.read_of(op).is_some() || self.pieces.contains(&op)
     }
 
@@ -370,14 +371,15 @@ impl<S: StateMachine> Snapshots<S> {
             op
         };
         while let Some(piece) = self.next_piece(store) {
-            self.pieces.push(store.start_beside(as_written(piece), out));
+            self.pieces.push(store.start_background_op(as_written(piece), out));
         }
         if !self.is_writing()
             && let Some(what) = self.next_write()
         {
-            self.writing = Some(store.start_beside(as_written(what), out));
+            self.writing = Some(store.start_background_op(as_written(what), out));
         }
-        self.sending.read_next(&mut self.streams, config.raft.limits.append_bytes_max, |read| store.start_beside(read, out));
+        self.sending
+            .read_next(&mut self.streams, config.raft.limits.append_bytes_max, |read| store.start_background_op(read, out));
     }
 
     /// Returns whether [`Self::work`] may have something to start.
@@ -399,7 +401,7 @@ impl<S: StateMachine> Snapshots<S> {
         let draft = self.draft.as_mut().filter(|draft| matches!(draft.step, Step::Write))?;
         match &mut draft.source {
             Source::State(saving, begun) => {
-                let piece = self.turns.next_piece(self.pieces.len(), store.under_way(), store.end())?;
+                let piece = self.turns.next_piece(self.pieces.len(), store.in_flight(), store.end())?;
                 let (bytes, is_last) = piece_of_state(saving, begun, piece.len);
                 Some(draft.write(bytes, is_last, piece.must_sync))
             }
@@ -493,7 +495,7 @@ impl<S: StateMachine> Snapshots<S> {
         if self.removes {
             return None; // A file that could not be removed stays until the next boot.
         }
-        if self.reserve.take_under_way() {
+        if self.reserve.take_in_flight() {
             if self.reserve.done(result.as_ref().err().copied()) {
                 self.schedule.take_soon();
             }
@@ -534,7 +536,7 @@ impl<S: StateMachine> Snapshots<S> {
     fn restored(&mut self, config: &NodeConfig<S>, (header, applier): Restored<S>) -> Option<News<S>> {
         let Source::Leader(arriving) = self.draft.take()?.source else { return None };
         // A damaged snapshot may be newer, and would be retained in the place of this one.
-        self.garbage.extend(self.kept.take_damaged_behind(header.last).into_iter().map(file_name));
+        self.garbage.extend(self.kept.take_damaged_after(header.last).into_iter().map(file_name));
         self.schedule = Schedule::behind(config, header.last.index);
         self.light = self.light.take().map(|_| Light::default());
         self.reserve.want();
@@ -584,7 +586,7 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// Checks that no snapshot is forgotten, and no whole one is about to be removed.
     pub fn audit(&self, config: &NodeConfig<S>, applied: LogIndex) -> Result<(), String> {
-        let latest = due_behind(config, self.kept.newest().map_or(applied, |(last, _)| last.index.max(applied)));
+        let latest = due_after(config, self.kept.newest().map_or(applied, |(last, _)| last.index.max(applied)));
         let may_wait = self.schedule.bytes_min > 0 || config.machine.save(None).is_none();
         ensure!(self.schedule.is_due(latest) || may_wait, "found no snapshot due by index {latest}");
         ensure!(
@@ -686,9 +688,9 @@ impl<S: StateMachine> Snapshots<S> {
     /// Lets a snapshot with a file be taken once this index is applied.
     #[cold]
     pub fn want_file(&mut self, covering: LogIndex) {
-        let is_under_way = self.is_taking() && self.under_way().is_some_and(|work| work.last.index >= covering);
+        let is_in_flight = self.is_taking() && self.in_flight().is_some_and(|work| work.last.index >= covering);
         match &mut self.light {
-            Some(_) if is_under_way => return,
+            Some(_) if is_in_flight => return,
             Some(light) => light.wanted_by = Some(light.wanted_by.map_or(covering, |by| by.min(covering))),
             None => {}
         }
@@ -702,9 +704,9 @@ impl<S: StateMachine> Snapshots<S> {
 
     /// Takes out a certain follower that needs a part of a snapshot that cannot be sent.
     pub fn take_wanted_in_vain(&mut self, is_meant: impl Fn(NodeId) -> bool) -> Option<NodeId> {
-        let goes_on = |last, offset| offset > 0 && self.streams.ready().any(|(stream, _)| stream == last);
+        let continues = |last, offset| offset > 0 && self.streams.ready().any(|(stream, _)| stream == last);
         let place =
-            self.sending.place_of(|part| is_meant(part.to) && !self.can_send(part.last) && !goes_on(part.last, part.offset))?;
+            self.sending.place_of(|part| is_meant(part.to) && !self.can_send(part.last) && !continues(part.last, part.offset))?;
         self.sending.take(place).map(|part| part.to)
     }
 

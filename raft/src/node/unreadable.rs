@@ -2,7 +2,7 @@
 //!
 //! A leader's snapshot normally helps. But all members may have met read errors, and none of them campaigns. So the node reads its
 //! own snapshots again, one at each election timeout.
-//! Not here: the first attempts ([`super::booting`]), a leader's snapshot ([`super::arriving`]).
+//! Not here: the first attempts ([`super::booting`]), a leader's snapshot ([`super::receiving`]).
 
 use std::collections::VecDeque;
 
@@ -49,7 +49,7 @@ impl<S: StateMachine> Node<S> {
         {
             let restore = Restore::begin(snapshots[0]);
             snapshots.rotate_left(1);
-            *reading = Some((self.store.start_beside(restore.next_read(), out), restore));
+            *reading = Some((self.store.start_background_op(restore.next_read(), out), restore));
         }
     }
 
@@ -67,7 +67,7 @@ impl<S: StateMachine> Node<S> {
         }
         match restore.take(&self.config, reply) {
             Ok(Some(restored)) => self.continue_from(now, restored, out),
-            Ok(None) => unreadable.reading = Some((self.store.start_beside(restore.next_read(), out), restore)),
+            Ok(None) => unreadable.reading = Some((self.store.start_background_op(restore.next_read(), out), restore)),
             Err(_) => {}
         }
     }

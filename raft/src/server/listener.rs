@@ -112,7 +112,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
         let crowded_at = env.crowded_handshake_ns().map(|span_ns| began.plus_ns(shared.profile.scale.ns(span_ns)));
         let received = tokio::select! {
             biased;
-            received = self.shake_hands(stream) => received,
+            received = self.do_handshake(stream) => received,
             () = env.sleep_until(began.plus_ns(shared.limits.handshake_ns)) => stalled(""),
             () = self.crowded_out(crowded_at) => stalled(", and others wait for its place"),
         };
@@ -132,7 +132,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
     }
 
     /// Returns `None` if the connection is over for Raft, and there is nothing to log.
-    async fn shake_hands(&self, stream: E::Stream) -> io::Result<Option<(Identified<E>, Admission)>> {
+    async fn do_handshake(&self, stream: E::Stream) -> io::Result<Option<(Identified<E>, Admission)>> {
         let (shared, ours) = (&self.shared, &self.roster.hello);
         let refuse = || add(&shared.counters.strangers_refused, 1);
         let Some(stream) = shared.env.admit(stream).await.inspect_err(|_| refuse())? else { return Ok(None) };
@@ -153,7 +153,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
                 *lock(&shared.profile.copy) = told.address.map(|address| (address, told.origin));
             }
             // A client that meant another member is told which member this is, so that its settings can be corrected.
-            handshake::say(&mut identified.stream, To::Client { is_refused }, ours, shared).await?;
+            handshake::send(&mut identified.stream, To::Client { is_refused }, ours, shared).await?;
             return Ok(admission.map(|admission| (identified, admission)));
         };
         if shared.env.role(&identified.stream) != Role::Member {
@@ -179,7 +179,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Acceptor<S, E> {
             refuse();
             return Err(io::Error::new(ErrorKind::NotFound, format!("node {} is no member yet", peer.node)));
         }
-        handshake::say(&mut identified.stream, To::Member(peer.node), ours, shared).await?;
+        handshake::send(&mut identified.stream, To::Member(peer.node), ours, shared).await?;
         Ok(Some((identified, Admission::Peer(peer.node))))
     }
 

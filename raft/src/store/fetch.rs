@@ -25,7 +25,7 @@ const READ_BYTES: u64 = 1 << 20;
 #[derive(Clone, Debug, Default)]
 pub(super) struct Fetch {
     wanted: VecDeque<LogId>,
-    under_way: Option<Read>,
+    in_flight: Option<Read>,
 }
 
 #[derive(Clone, Debug)]
@@ -47,7 +47,7 @@ pub(super) enum Fetched {
 impl Fetch {
     /// Requests an entry.
     pub(super) fn want(&mut self, id: LogId) {
-        let is_noted = self.wanted.contains(&id) || self.under_way.as_ref().is_some_and(|read| read.id == id);
+        let is_noted = self.wanted.contains(&id) || self.in_flight.as_ref().is_some_and(|read| read.id == id);
         if !is_noted && self.wanted.len() < WANTED_MAX {
             self.wanted.push_back(id);
         }
@@ -60,18 +60,18 @@ impl Fetch {
 
     /// The segment that is being read.
     pub(super) fn file(&self) -> Option<FileName> {
-        self.under_way.as_ref().map(|read| read.places[0].segment.file_name())
+        self.in_flight.as_ref().map(|read| read.places[0].segment.file_name())
     }
 
     /// The next read, if none is under way and a request waits. `last` is the last entry that was written.
     pub(super) fn next(&mut self, places: &Places, last: LogIndex) -> Option<DiskOp> {
-        while self.under_way.is_none() {
+        while self.in_flight.is_none() {
             let id = self.wanted.pop_front()?;
             let read = Read { id, places: places.run(id.index, READ_BYTES), is_repeated: false };
             // An entry may have been purged or truncated after the request.
             if !read.places.is_empty() && id.index <= last {
                 let op = read.op();
-                self.under_way = Some(read);
+                self.in_flight = Some(read);
                 return Some(op);
             }
         }
@@ -80,11 +80,11 @@ impl Fetch {
 
     /// Takes the bytes that were read.
     pub(super) fn done(&mut self, bytes: &[u8]) -> Fetched {
-        let read = self.under_way.take().expect("a read was under way");
+        let read = self.in_flight.take().expect("a read was under way");
         let entries = read.decode(bytes);
         if !read.is_repeated && entries.iter().any(|entry| entry.payload.is_none()) {
             let op = read.op();
-            self.under_way = Some(Read { is_repeated: true, ..read });
+            self.in_flight = Some(Read { is_repeated: true, ..read });
             return Fetched::Again(op);
         }
         Fetched::Entries(entries)
@@ -120,20 +120,20 @@ fn add(entries: &mut Vec<StoredEntry>, frame: Frame) {
             Record::Entry(entry) => StoredEntry { id: entry.id, payload: Some(entry.payload) },
             Record::Damaged(id) => StoredEntry { id, payload: None },
             Record::Truncate { last } => {
-                cut_behind(entries, last);
+                cut_after(entries, last);
                 continue;
             }
             Record::Intact(_) | Record::HardState(_) | Record::Purge { .. } | Record::Sealed { .. } => continue,
         };
         // A truncation may lie in a frame without entries, and such a frame is not read here.
-        cut_behind(entries, stored.id.index.prev());
+        cut_after(entries, stored.id.index.prev());
         entries.push(stored);
     }
 }
 
 /// Removes the entries behind `last`. Indexes ascend, so only the end of the list is checked. Usually there is nothing to
 /// remove.
-fn cut_behind(entries: &mut Vec<StoredEntry>, last: LogIndex) {
+fn cut_after(entries: &mut Vec<StoredEntry>, last: LogIndex) {
     while entries.pop_if(|entry| entry.id.index > last).is_some() {}
 }
 

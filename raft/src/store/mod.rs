@@ -58,7 +58,7 @@ pub(crate) mod rereads;
 
 pub mod recovery;
 
-mod mending;
+mod payload_repair;
 
 pub mod wal;
 

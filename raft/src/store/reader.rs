@@ -353,7 +353,7 @@ fn keep(header: &FrameHeader, body: &mut Body<'_>, wanted: Payloads) -> Result<C
     let headers: Vec<_> = chunks(&identifiers).iter().filter_map(RecordHeader::fields).collect();
     let (mut records, mut payloads) = (Vec::with_capacity(headers.len()), Findings::default());
     for (number, one) in (0..).zip(&headers) {
-        records.push(record(one, body, number, wanted, &mut payloads).map_err(behind_identifiers)?);
+        records.push(record(one, body, number, wanted, &mut payloads).map_err(after_identifiers)?);
     }
     Ok(Content { records, headers, payloads })
 }
@@ -365,7 +365,7 @@ fn check(header: &FrameHeader, body: &mut Body<'_>) -> Result<Content, Unreadabl
     let (mut records, mut payloads) = (Vec::with_capacity(1), Findings::default());
     for (number, one) in (0..).zip(chunks(&identifiers).iter().filter_map(RecordHeader::fields)) {
         let record = if one.kind == KIND_COMMAND {
-            let id = bounded(LogId::new(one.term, one.index), number).map_err(behind_identifiers)?;
+            let id = bounded(LogId::new(one.term, one.index), number).map_err(after_identifiers)?;
             match (sum_up(&one, body), records.last_mut()) {
                 (Some(summed), Some(Record::Intact(run))) if run.is_followed_by(id) => {
                     run.commands.push(summed);
@@ -382,14 +382,14 @@ fn check(header: &FrameHeader, body: &mut Body<'_>) -> Result<Content, Unreadabl
                 }
             }
         } else {
-            record(&one, body, number, Payloads::Checked, &mut payloads).map_err(behind_identifiers)?
+            record(&one, body, number, Payloads::Checked, &mut payloads).map_err(after_identifiers)?
         };
         records.push(record);
     }
     Ok(Content { records, headers: Vec::new(), payloads })
 }
 
-const fn behind_identifiers(fault: Fault) -> Unreadable {
+const fn after_identifiers(fault: Fault) -> Unreadable {
     Unreadable { fault, is_identified: true }
 }
 
@@ -406,7 +406,7 @@ fn identifiers<'a>(header: &FrameHeader, body: &mut Body<'a>) -> Result<Cow<'a, 
         return Err(Unreadable { fault: Fault::RecordHeader { record }, is_identified: false });
     }
     let total: u64 = chunks(&bytes).iter().map(RecordHeader::payload_bytes_of).sum();
-    if total == header.payload_bytes { Ok(bytes) } else { Err(behind_identifiers(Fault::Lengths)) }
+    if total == header.payload_bytes { Ok(bytes) } else { Err(after_identifiers(Fault::Lengths)) }
 }
 
 fn chunks(identifiers: &[u8]) -> &[[u8; RECORD_HEADER_BYTES]] {

@@ -235,11 +235,11 @@ impl Planner {
                 let discards = self.dry_run.is_at_newest();
                 let changes = vec![Change::Lengthen { file: file.clone(), len: *expected }];
                 self.attempt.add(Remedy { against: error.clone(), changes, discards });
-                stepped = self.dry_run.go_on_with_length(*expected);
+                stepped = self.dry_run.continue_with_length(*expected);
                 continue;
             }
-            let is_mended = matches!(error, StoreError::UnknownFile { .. }) && self.set_unknown_aside();
-            if !is_mended {
+            let is_repaired = matches!(error, StoreError::UnknownFile { .. }) && self.set_unknown_aside();
+            if !is_repaired {
                 self.consider(&error);
                 let (Some(next), Some(left)) = (self.others.pop(), self.attempts_left.checked_sub(1)) else {
                     return Next::Hopeless(self.first.clone().unwrap_or(error));

@@ -172,7 +172,7 @@ impl Survivor {
     #[must_use]
     pub fn note_for(&self, cluster: ClusterId) -> Option<Vec<u8>> {
         let mut note = Vec::new();
-        put_record(&for_founder(self.snapshot.as_ref()?, Identity { cluster, ..self.identity() }).encode(), &mut note);
+        put_record(&for_bootstrapper(self.snapshot.as_ref()?, Identity { cluster, ..self.identity() }).encode(), &mut note);
         note.extend_from_slice(self.note.as_ref()?);
         Some(note)
     }
@@ -297,12 +297,12 @@ fn take_snapshot_over(
     file: Option<&mut Execute<'_>>,
     new: &mut Execute<'_>,
 ) -> Result<(), RevivalError> {
-    let header = for_founder(header, identity);
+    let header = for_bootstrapper(header, identity);
     file.map(|old| copy_snapshot(&header, old, new)).transpose()?;
     Ok(store.write(new, |wal, id| wal.publish(id, header.last, header.encode().into()))?)
 }
 
-fn for_founder(header: &SnapshotHeader, Identity { cluster, me }: Identity) -> SnapshotHeader {
+fn for_bootstrapper(header: &SnapshotHeader, Identity { cluster, me }: Identity) -> SnapshotHeader {
     SnapshotHeader { cluster, members: Configuration::of_voters([me.node]).expect("one voter"), ..header.clone() }
 }
 

@@ -95,7 +95,7 @@ impl Segments {
     }
 
     /// The last index of the first segment that reaches beyond an index.
-    pub(super) fn end_behind(&self, index: LogIndex) -> Option<LogIndex> {
+    pub(super) fn end_after(&self, index: LogIndex) -> Option<LogIndex> {
         self.closed.iter().map(|closed| closed.end).find(|end| *end > index)
     }
 

@@ -8,7 +8,8 @@ use bytes::Bytes;
 use squall_raft::node::Node;
 use squall_raft::node::request::{Refused, Reply, Request};
 use squall_raft::process::{Boot, Effect, Effects, Input, Process, RequestId};
-use squall_raft::store::{Options, wal::Wal};
+use squall_raft::store::Options;
+use squall_raft::store::wal::Wal;
 use squall_raft::types::{BootNumber, IoId, LocalTime, LogId, LogIndex, NodeId, SessionId};
 
 use crate::disk::carry_out;
@@ -213,15 +214,15 @@ fn a_node_whose_log_has_lost_its_head_stops_before_it_serves() {
     member.tick();
     member.disk_works();
     let config = config(1, 1, Told::default());
-    let mut under_way = Vec::new();
-    let mut wal = Wal::boot(Options::from(&config.raft), BootNumber(2), &mut under_way);
+    let mut in_flight = Vec::new();
+    let mut wal = Wal::boot(Options::from(&config.raft), BootNumber(2), &mut in_flight);
     for step in 0..2 {
-        while let Some((op, what)) = under_way.pop() {
-            wal.disk_done(op, carry_out(&mut member.files, &what), &mut under_way);
+        while let Some((op, what)) = in_flight.pop() {
+            wal.disk_done(op, carry_out(&mut member.files, &what), &mut in_flight);
         }
         if step == 0 {
             wal.purge(IoId { boot: BootNumber(2), seq: 1 }, LogId::new(1, 1));
-            wal.flush(&mut under_way);
+            wal.flush(&mut in_flight);
         }
     }
     let mut effects = Effects::default();

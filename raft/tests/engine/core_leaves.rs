@@ -40,7 +40,7 @@ mod progress {
         next: u64,
         session: u32,
         /// `None` while probing.
-        under_way: Option<Vec<u64>>,
+        in_flight: Option<Vec<u64>>,
         may_send: bool,
     }
 
@@ -121,7 +121,7 @@ mod progress {
             probe
         }
 
-        fn under_way(&self) -> Option<Vec<u64>> {
+        fn in_flight(&self) -> Option<Vec<u64>> {
             let agreed_at = self.agreed_at()?;
             let streamed = self.events[agreed_at..].iter().filter_map(|event| match event {
                 Event::Sent(end) => Some(*end),
@@ -143,15 +143,15 @@ mod progress {
         }
 
         fn standing(&self, last: u64, room: u32) -> Standing {
-            let under_way = self.under_way();
-            let may_send = match &under_way {
+            let in_flight = self.in_flight();
+            let may_send = match &in_flight {
                 None => self.probe_before(self.events.len()).is_none(),
-                Some(under_way) => {
+                Some(in_flight) => {
                     let (waiting, sent) = ((self.next()..=last).count(), (self.matched() + 1..self.next()).count());
-                    waiting >= sent.div_ceil(5).clamp(1, 3) && (under_way.len() as u64) < u64::from(room)
+                    waiting >= sent.div_ceil(5).clamp(1, 3) && (in_flight.len() as u64) < u64::from(room)
                 }
             };
-            Standing { matched: self.matched(), next: self.next(), session: self.session().2, under_way, may_send }
+            Standing { matched: self.matched(), next: self.next(), session: self.session().2, in_flight, may_send }
         }
     }
 
@@ -160,7 +160,7 @@ mod progress {
             matched: progress.matched.0,
             next: progress.next.0,
             session: progress.session,
-            under_way: progress.inflight().map(|inflight| inflight.ends().map(|end| end.0).collect()),
+            in_flight: progress.inflight().map(|inflight| inflight.ends().map(|end| end.0).collect()),
             may_send: progress.may_send(LogIndex(last), room),
         }
     }

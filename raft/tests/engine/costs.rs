@@ -23,7 +23,7 @@ struct Cluster {
     nodes: Vec<RawNode>,
     now: u64,
     /// Each message with its arrival.
-    under_way: VecDeque<(u64, Message)>,
+    in_flight: VecDeque<(u64, Message)>,
 }
 
 impl Cluster {
@@ -35,7 +35,7 @@ impl Cluster {
             config.timing = Ticks { election: 150, heartbeat: 50 }.timing();
             RawNode::start(config, seed << 32 | id << 16).expect("valid settings")
         };
-        let mut cluster = Self { nodes: (1..=count).map(node).collect(), now: 0, under_way: VecDeque::new() };
+        let mut cluster = Self { nodes: (1..=count).map(node).collect(), now: 0, in_flight: VecDeque::new() };
         cluster.nodes[0].campaign().expect("a node that may campaign");
         (0..10 * DELAY).for_each(|_| cluster.tick(|_| {}));
         assert!(cluster.has_leader());
@@ -48,7 +48,7 @@ impl Cluster {
 
     fn tick(&mut self, mut sent: impl FnMut(&Message)) {
         self.now += 1;
-        while let Some((_, message)) = self.under_way.pop_front_if(|(at, _)| *at <= self.now) {
+        while let Some((_, message)) = self.in_flight.pop_front_if(|(at, _)| *at <= self.now) {
             let to = self.nodes.iter_mut().find(|node| node.core().identity().0 == message.envelope.to.node);
             // A late vote is refused.
             let _ = to.map(|node| node.step(message));
@@ -57,7 +57,7 @@ impl Cluster {
             node.tick();
             while node.has_ready() {
                 let mut ready = node.ready();
-                self.under_way.extend(ready.messages.drain(..).inspect(&mut sent).map(|message| (self.now + DELAY, message)));
+                self.in_flight.extend(ready.messages.drain(..).inspect(&mut sent).map(|message| (self.now + DELAY, message)));
                 node.advance(ready);
             }
         }

@@ -15,10 +15,10 @@ use crate::member::{Event, Member, Told};
 const SESSION: SessionId = SessionId(2);
 
 /// Does the next job, as a driver would. Returns what clients and observers see.
-fn work<S: StateMachine>(member: &mut Member<S>, goes_on: bool) -> Vec<Event> {
+fn work<S: StateMachine>(member: &mut Member<S>, continues: bool) -> Vec<Event> {
     let mut job = member.node.take_job().expect("a job");
     assert!(member.node.applier().is_none() && member.node.take_job().is_none(), "there is one state machine");
-    job.run(|| goes_on);
+    job.run(|| continues);
     let mut effects = Effects::default();
     member.node.finish(member.boot.now, job, &mut effects);
     member.carry_out_all(effects);

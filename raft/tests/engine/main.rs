@@ -31,7 +31,7 @@ mod jobs;
 mod light;
 mod log_time;
 
-mod shipments;
+mod snapshot_transfers;
 
 mod lost_entries;
 
@@ -53,7 +53,7 @@ mod renewal;
 
 mod witnesses;
 
-mod mending;
+mod repair;
 
 mod persisted;
 

@@ -4,7 +4,7 @@
 //! * each machine of the core that the operator wants there serves as a member, and catches up;
 //! * clients get answers again, and no operation stays open.
 //!
-//! Not here: the core (`run::phases::liveness`), and the operator's own demands ([`super::life`]).
+//! Not here: the core (`run::phases::liveness`), and the operator's own demands ([`crate::operator`]).
 
 use squall_checkers::liveness::Demand;
 use squall_checkers::violation::{Property, Violation};
@@ -20,7 +20,7 @@ use crate::scenario::Nanos;
 use crate::system::Standing;
 
 /// The time that handles get on top of the plan's. A join gives up after 30 s, a call after 10 s, and both are then repeated.
-const PATIENCE_NS: u64 = 45_000_000_000;
+const TIMEOUT_NS: u64 = 45_000_000_000;
 
 /// The size of a snapshot with several of the longest values.
 const SNAPSHOT_BYTES: u64 = 16 << 20;
@@ -46,12 +46,12 @@ type Unmet = (Option<Demand>, String);
 impl HandleHooks {
     pub(super) fn judge_demands(&mut self, cx: &mut Cx<'_>) -> Standing {
         let settle_ns = cx.plan.settle_election_timeouts.saturating_mul(cx.plan.engine.election_timeout.high.0);
-        let bound_ns = settle_ns.saturating_add(Scale::of(cx.plan).ns(PATIENCE_NS)).saturating_add(transfer_ns(cx.plan));
+        let bound_ns = settle_ns.saturating_add(Scale::of(cx.plan).ns(TIMEOUT_NS)).saturating_add(transfer_ns(cx.plan));
         let is_overdue = cx.now_ns() - cx.healing().at_ns >= bound_ns;
         let (unmet, what) = self.unmet(cx).unzip();
-        if is_overdue && what.is_some() && (cx.healing().core.len() as u64) < cx.plan.nodes {
+        if is_overdue && what.is_some() && (cx.healing().quorum.len() as u64) < cx.plan.nodes {
             // A late change of the members may have left the quorum to machines that stay down.
-            cx.core_or_end(self);
+            cx.quorum_or_end(self);
         }
         let violation =
             |what| Violation::new(Property::Liveness, format!("{} after the faults have ended, {what}", Nanos(bound_ns)));
@@ -61,7 +61,7 @@ impl HandleHooks {
     fn unmet(&mut self, cx: &mut Cx<'_>) -> Option<Unmet> {
         let Some(leader) = cx.judge.roster.leader() else { return Some((Some(Demand::Leader), "there is no leader".to_owned())) };
         let due = self.due(cx);
-        if let Some(what) = due.iter().find_map(|machine| absence(cx, *machine, leader)).or_else(|| self.life_unmet(cx)) {
+        if let Some(what) = due.iter().find_map(|machine| absence(cx, *machine, leader)).or_else(|| self.operator_unmet(cx)) {
             return Some((None, what));
         }
         if let Some(kind) = unserved(cx, [TRIES_MIN; 2]).filter(|_| !self.waits_for_upgrade(cx)) {
@@ -87,14 +87,14 @@ impl HandleHooks {
         let too_new: usize = cx.clients.iter().map(|client| client.caller().unreadable).sum();
         let tried_ns = cx.clients.history().iter().filter(|tried| !tried.input.1).map(|tried| tried.invoked_at).max();
         unserved(cx, [TRIES_MIN + too_new, TRIES_MIN]).is_none()
-            && cx.excuses(Excuse::UnfinishedUpgrade, self.life.may_refuse_newer(cx, tried_ns.unwrap_or(0)))
+            && cx.excuses(Excuse::UnfinishedUpgrade, self.operator.may_refuse_newer(cx, tried_ns.unwrap_or(0)))
     }
 
     /// The machines that must serve. A join may depend on any other machine, so it is due only if all are healthy.
     fn due(&self, cx: &Cx<'_>) -> Vec<u64> {
         let well = Vec::from_iter(cx.node_ids().filter(|node| cx.is_well(self, *node)).map(|node| node.0));
         let can_serve = |machine: u64| well.len() as u64 == cx.plan.nodes || cx.judge.roster.seat(machine).has_served;
-        well.iter().copied().filter(|machine| self.life.must_serve(*machine) && can_serve(*machine)).collect()
+        well.iter().copied().filter(|machine| self.operator.must_serve(*machine) && can_serve(*machine)).collect()
     }
 }
 

@@ -1,6 +1,6 @@
 //! The observer of a run with handles. It passes events to the checks, and translates reports into marks and triggers.
 //!
-//! Not here: the checks ([`super::consensus`], [`calls`], [`life`]).
+//! Not here: the checks ([`super::consensus`], [`calls`], [`operator`]).
 
 use squall_raft::observation::Observation;
 use squall_raft::types::{NodeId, SessionId};
@@ -9,15 +9,16 @@ use super::consensus::Consensus;
 use super::process::Program;
 use super::report::Report;
 use super::roster::Roster;
-use super::{Handles, calls, life};
+use super::{Handles, calls};
 use crate::arena::Watch;
 use crate::disk::{DiskFault, FaultOutcome};
+use crate::operator;
 use crate::plan::Plan;
 use crate::run::sight::Sight;
 use crate::run::text::about;
 use crate::scenario::{Event, Mark};
 use crate::system::{At, Judging};
-use crate::systems::squall::judge::{EngineMarks, begins_snapshot, is_rotation};
+use crate::systems::engine::judge::{EngineMarks, begins_snapshot, is_rotation};
 use crate::world::{Observer, WorldEvent};
 
 #[derive(Clone)]
@@ -25,8 +26,8 @@ pub struct Judge {
     pub(crate) sight: Sight,
     pub(crate) roster: Roster,
     pub(crate) calls: calls::Checks,
-    pub(super) life: life::Inbox,
-    pub(super) health: life::Health,
+    pub(super) operator: operator::Inbox,
+    pub(super) health: operator::Health,
     consensus: Consensus,
     marks: EngineMarks,
 }
@@ -37,8 +38,8 @@ impl Judge {
             sight: Sight::new(plan, watch),
             roster: Roster::new(plan.nodes),
             calls: calls::Checks::new(plan, &system.service),
-            life: life::Inbox::default(),
-            health: life::Health::new(plan.nodes),
+            operator: operator::Inbox::default(),
+            health: operator::Health::new(plan.nodes),
             consensus: Consensus::new(plan.nodes),
             marks: EngineMarks::new(plan.nodes),
         }
@@ -46,7 +47,7 @@ impl Judge {
 
     /// The last committed members of the main cluster.
     pub fn members(&self) -> Option<&squall_raft::membership::Configuration> {
-        self.life.members()
+        self.operator.members()
     }
 
     /// Takes an event that is no routine of the network, a disk or a client. The checks see the roster as it is after the event.
@@ -81,7 +82,7 @@ impl Judge {
         if self.sight.watch.checks {
             self.consensus.reported(at, report, self.roster.seat(node), &mut self.sight);
         }
-        self.life.reported(node, report, &self.roster);
+        self.operator.reported(node, report, &self.roster);
         self.health.reported(at, report);
         self.roster.reported(node, report);
         match report {

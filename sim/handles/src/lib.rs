@@ -8,23 +8,23 @@
 //! | `process`, `tap`, `report`, `view` | the program of a machine, and its reports |
 //! | `service`, `store` | any state machine behind a trait object, and the built-in one |
 //! | `calls` | the calls of clients, and their checks |
-//! | `life`, `errands` | the operator, and the checks of starts |
+//! | `operator`, `errands` | the operator, and the checks of starts |
 //! | `judge`, `roster`, `consensus` | the observer, the member of each machine, and Raft's checks |
 //! | `hooks`, `demands`, `outages` | the calls of the run, and the demands for progress |
 //!
 //! This crate is an inner part of `squall-sim`, whose paths are the public ones.
 #![allow(rustdoc::private_intra_doc_links, reason = "no page shows the inner modules, whose readers see private items too")]
 
+mod admin_calls;
 #[doc(hidden)]
 pub mod calls;
 mod consensus;
 mod demands;
-mod errands;
 mod hooks;
 #[doc(hidden)]
 pub mod host;
 mod judge;
-pub(crate) mod life;
+pub(crate) mod operator;
 mod outages;
 #[doc(hidden)]
 pub mod process;
@@ -60,8 +60,8 @@ use crate::run::options::How;
 use crate::run::settings::{self, SettingsError};
 use crate::runner::system::AnySystem;
 use crate::system::{Abilities, Setup, Survey, System, SystemKind, WrongAnswer};
+use crate::systems::engine::survey;
 use crate::systems::raft::end_partial_faults;
-use crate::systems::squall::survey;
 
 type Cx<'a> = Context<'a, Handles>;
 
@@ -140,7 +140,7 @@ impl System for Handles {
             ignored.extend(end_partial_faults(Arc::make_mut(&mut plan)).then_some("permanent"));
         }
         let directory = Directory::default();
-        let life = life::Life::new(&plan, &directory, Arc::clone(&self.service));
+        let operator = operator::Operator::new(&plan, &directory, Arc::clone(&self.service));
         let node = |me| {
             let (plan, service, directory) = (Arc::clone(&plan), Arc::clone(&self.service), directory.clone());
             (
@@ -150,7 +150,7 @@ impl System for Handles {
                     plan,
                     service,
                     directory,
-                    launch: life::Launch::default(),
+                    launch: operator::Launch::default(),
                     annex: Mounted::default(),
                     how,
                 },
@@ -164,7 +164,7 @@ impl System for Handles {
             hooks: HandleHooks {
                 system: self.clone(),
                 directory,
-                life,
+                operator,
                 goal: demands::Goal::default(),
                 outages: outages::of(&plan),
             },

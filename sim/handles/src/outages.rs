@@ -51,7 +51,7 @@ impl HandleHooks {
 
     fn healthy_quorum(&self, cx: &Cx<'_>, is_meant: &dyn Fn(NodeId) -> bool) -> Option<Vec<NodeId>> {
         let has_defect = is_in_force(cx, |what| matches!(what, What::Defect { .. }));
-        if self.outages.excuses(cx, Excuse::OutageDuringMaintenance, has_defect || !self.life.is_at_rest(cx)) {
+        if self.outages.excuses(cx, Excuse::OutageDuringMaintenance, has_defect || !self.operator.is_at_rest(cx)) {
             return None;
         }
         let roster = &cx.judge.roster;

@@ -20,14 +20,15 @@ use super::host::{Directory, Out, OwnStores, Packet, Runtime, Sim};
 use super::report::{Exit, Reply, Report, Request};
 use super::service::{Member, Service, Start};
 use super::tap::Reporter;
-use super::{calls, life, outside, view};
+use super::{calls, outside, view};
 use crate::disk::annex::Mounted;
+use crate::operator;
 use crate::plan::Plan;
 use crate::run::options::How;
 use crate::runner::panics;
 use crate::system::{Described, Gist, View};
-use crate::systems::squall::settings;
-use crate::systems::squall::words::OWN_WORDS;
+use crate::systems::engine::settings;
+use crate::systems::engine::words::OWN_WORDS;
 
 /// Everything that a program knows at its start.
 #[derive(Clone)]
@@ -37,7 +38,7 @@ pub struct Config {
     pub plan: Arc<Plan>,
     pub service: Arc<dyn Service>,
     pub directory: Directory,
-    pub launch: life::Launch,
+    pub launch: operator::Launch,
     /// The stores on its disk.
     pub annex: Mounted,
     pub how: How,
@@ -114,14 +115,14 @@ impl Local {
             self.env.sleep(1).await;
             self.exit(Exit::Ended(why));
         };
-        tokio::join!(biased; calls::beside(Rc::clone(&self)), exit, self.config.service.beside(member.clone()));
+        tokio::join!(biased; calls::in_background(Rc::clone(&self)), exit, self.config.service.in_background(member.clone()));
     }
 
     async fn answer(self: Rc<Self>, to: RequestId, request: Request) {
         let reply = match request {
             Request::Call(call) => Reply::Call(Box::pin(calls::answer(Rc::clone(&self), call)).await),
-            Request::Order(order) => Reply::Order(Box::pin(life::answer(Rc::clone(&self), order)).await),
-            Request::Errand(errand) => Reply::Errand(errand, Box::pin(errand.run(self.member())).await),
+            Request::Order(order) => Reply::Order(Box::pin(operator::answer(Rc::clone(&self), order)).await),
+            Request::AdminCall(admin_call) => Reply::AdminCall(admin_call, Box::pin(admin_call.run(self.member())).await),
         };
         self.env.emit(Effect::Reply { to, reply });
     }

@@ -12,24 +12,25 @@ use squall_raft::server::env::JoinFailure;
 use squall_raft::server::handle::BuildError;
 use squall_raft::types::{ClusterId, NodeId};
 
-use super::errands::Errand;
-use super::{calls, life};
+use super::calls;
+use crate::admin_calls::AdminCall;
+use crate::operator;
 use crate::system::Caught;
 
 /// A request to a program.
 #[derive(Clone, Debug)]
 pub enum Request {
     Call(calls::Call),
-    Order(life::Order),
-    Errand(Errand),
+    Order(operator::Order),
+    AdminCall(AdminCall),
 }
 
 /// The answer to the request of the same name.
 #[derive(Clone, Debug)]
 pub enum Reply {
     Call(calls::Reply),
-    Order(life::Reply),
-    Errand(Errand, Result<(), Failure>),
+    Order(operator::Reply),
+    AdminCall(AdminCall, Result<(), Failure>),
 }
 
 /// The reason why a program exits.
@@ -88,7 +89,7 @@ pub enum Report {
     Own(String, Option<Box<Caught>>),
     Exits(Exit),
     Call(calls::Report),
-    Symptom(life::Symptom),
+    Symptom(operator::Symptom),
 }
 
 impl Report {
@@ -102,7 +103,7 @@ impl fmt::Display for Request {
         match self {
             Self::Call(call) => call.fmt(f),
             Self::Order(order) => order.fmt(f),
-            Self::Errand(errand) => errand.fmt(f),
+            Self::AdminCall(admin_call) => admin_call.fmt(f),
         }
     }
 }
@@ -112,8 +113,8 @@ impl fmt::Display for Reply {
         match self {
             Self::Call(reply) => reply.fmt(f),
             Self::Order(reply) => reply.fmt(f),
-            Self::Errand(errand, Ok(())) => write!(f, "{errand} is done"),
-            Self::Errand(errand, Err(failure)) => write!(f, "{errand} fails: {failure}"),
+            Self::AdminCall(admin_call, Ok(())) => write!(f, "{admin_call} is done"),
+            Self::AdminCall(admin_call, Err(failure)) => write!(f, "{admin_call} fails: {failure}"),
         }
     }
 }
@@ -158,7 +159,7 @@ impl HashEncode for Request {
         match self {
             Self::Call(call) => call.encode(sink),
             Self::Order(order) => order.encode(sink),
-            Self::Errand(errand) => sink.u64(errand.fault.into()),
+            Self::AdminCall(admin_call) => sink.u64(admin_call.fault.into()),
         }
     }
 }
@@ -168,7 +169,7 @@ impl HashEncode for Reply {
         match self {
             Self::Call(reply) => reply.encode(sink),
             Self::Order(reply) => reply.encode(sink),
-            Self::Errand(errand, result) => sink.pair(errand.fault.into(), result.is_ok().into()),
+            Self::AdminCall(admin_call, result) => sink.pair(admin_call.fault.into(), result.is_ok().into()),
         }
     }
 }

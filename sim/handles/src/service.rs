@@ -57,7 +57,7 @@ pub trait Service: Send + Sync {
     }
 
     /// Its own tasks at a member that serves.
-    fn beside(&self, member: Member) -> Task<'_, ()> {
+    fn in_background(&self, member: Member) -> Task<'_, ()> {
         Box::pin(async {})
     }
 

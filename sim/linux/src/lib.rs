@@ -20,5 +20,5 @@ mod tracer;
 
 pub use self::command::{Command, Exit, HOME, address_of, first_folders, name_of, request_in};
 pub use self::kernel::Segment;
-pub use self::machine::{Config, Machine, Order, Report};
+pub use self::machine::{Config, Machine, Report, Request};
 pub use self::tracer::probe;

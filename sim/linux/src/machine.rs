@@ -47,7 +47,7 @@ pub struct Config {
 
 /// A request of the run.
 #[derive(Clone, Debug)]
-pub enum Order {
+pub enum Request {
     /// Start this client, in place of its present process.
     Start(u8, Command),
     /// Send SIGTERM or SIGINT to the server.
@@ -191,21 +191,21 @@ impl Machine {
         }
     }
 
-    fn obey(&mut self, order: Order, now_ns: u64, out: &mut Effects<Self>) {
-        match order {
-            Order::Start(number, command) => {
+    fn execute(&mut self, request: Request, now_ns: u64, out: &mut Effects<Self>) {
+        match request {
+            Request::Start(number, command) => {
                 let farewells =
                     self.processes.get_mut().remove(&number).map(|(kernel, _)| kernel.farewells()).unwrap_or_default();
                 farewells.into_iter().for_each(|message| out.push(Effect::Send { to: self.route(&message).0, message }));
                 self.start(number, command, now_ns, out);
             }
-            Order::Stop => {
+            Request::Stop => {
                 let signal = if self.boot.entropy.is_multiple_of(2) { SIGTERM } else { SIGINT };
                 self.kills_at_ns = self.kills_at_ns.min(now_ns + GRACE_NS);
                 self.run(SERVER, now_ns, out, &mut |kernel| kernel.signal(None, signal));
             }
-            Order::StepClock(by_ns) => _ = self.run(SERVER, now_ns, out, &mut |kernel| kernel.step_wall_clock(by_ns)),
-            Order::Reset(with) => _ = self.run(SERVER, now_ns, out, &mut |kernel| kernel.reset_connections(address_of(with))),
+            Request::StepClock(by_ns) => _ = self.run(SERVER, now_ns, out, &mut |kernel| kernel.step_wall_clock(by_ns)),
+            Request::Reset(with) => _ = self.run(SERVER, now_ns, out, &mut |kernel| kernel.reset_connections(address_of(with))),
         }
     }
 }
@@ -213,9 +213,9 @@ impl Machine {
 impl Process for Machine {
     type Config = Config;
     type Message = Segment;
-    type Request = Order;
+    type Request = Request;
     /// No order is answered.
-    type Reply = Order;
+    type Reply = Request;
     type Observation = Report;
 
     fn boot(mut config: Config, boot: Boot, out: &mut Effects<Self>) -> Self {
@@ -249,8 +249,8 @@ impl Process for Machine {
             Input::DiskDone { op, result } => {
                 _ = self.run(SERVER, now_ns, out, &mut |kernel| kernel.disk_done(op.seq, result.clone()))
             }
-            Input::Request { request, .. } => self.obey(request, now_ns, out),
-            Input::Requests(orders) => orders.into_iter().for_each(|(_, order)| self.obey(order, now_ns, out)),
+            Input::Request { request, .. } => self.execute(request, now_ns, out),
+            Input::Requests(orders) => orders.into_iter().for_each(|(_, request)| self.execute(request, now_ns, out)),
         }
     }
 
@@ -270,17 +270,17 @@ impl Described for Machine {
         segment
     }
 
-    fn request(order: &Order) -> impl fmt::Display {
-        match order {
-            Order::Start(number, _) => format!("start client {number}"),
-            Order::Stop => "stop the program by a signal".to_owned(),
-            Order::StepClock(by_ns) => format!("move the wall clock by {} ms", by_ns / 1_000_000),
-            Order::Reset(with) => format!("reset the connections with n{with}"),
+    fn request(request: &Request) -> impl fmt::Display {
+        match request {
+            Request::Start(number, _) => format!("start client {number}"),
+            Request::Stop => "stop the program by a signal".to_owned(),
+            Request::StepClock(by_ns) => format!("move the wall clock by {} ms", by_ns / 1_000_000),
+            Request::Reset(with) => format!("reset the connections with n{with}"),
         }
     }
 
-    fn reply(order: &Order) -> impl fmt::Display {
-        Self::request(order)
+    fn reply(request: &Request) -> impl fmt::Display {
+        Self::request(request)
     }
 
     fn observation(report: &Report) -> impl fmt::Display {
@@ -319,7 +319,7 @@ impl Described for Machine {
 }
 
 /// Without the command, whose path differs between machines.
-impl HashEncode for Order {
+impl HashEncode for Request {
     fn encode<S: Sink>(&self, sink: &mut S) {
         sink.bytes(Machine::request(self).to_string().as_bytes());
     }

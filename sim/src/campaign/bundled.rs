@@ -25,7 +25,7 @@ pub fn key_value() -> &'static dyn AnySystem {
 fn chosen(plan: &Plan, how: How) -> (&'static dyn AnySystem, How) {
     match PlanExtras::of(plan).deployment {
         Some(_) => (squall_handles::key_value(), How { arena: ArenaKind::World, ..how }),
-        None => (squall_core::systems::squall::key_value(), how),
+        None => (squall_core::systems::engine::key_value(), how),
     }
 }
 

@@ -89,7 +89,8 @@ pub(super) enum Command {
     },
     /// Names the seeds of a campaign whose process was killed.
     #[command(hide = true)]
-    Witness,
+    #[command(name = "witness")]
+    Watchdog,
     /// List the mutants, or hunt one.
     #[cfg(feature = "mutants")]
     #[command(after_help = "Example:\n  squall bugs list")]

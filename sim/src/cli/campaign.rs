@@ -19,7 +19,7 @@ use super::progress::Progress;
 use super::results::Results;
 use super::run::wall;
 use super::shrink::write;
-use super::witness::Witness;
+use super::watchdog::Watchdog;
 use super::{INTERRUPTED, PANIC, Refused, USAGE, junit, shown, summary};
 use crate::campaign::single::{How, Ran};
 use crate::campaign::sweep::{Job, Listener, Report, Sums, Sweep};
@@ -35,7 +35,7 @@ pub(super) struct Campaign {
     sums: Sums,
     failures: Failures,
     histories: Option<Histories>,
-    witness: Witness,
+    watchdog: Watchdog,
     progress: Progress,
     failed: AtomicU64,
     fail_fast: bool,
@@ -55,7 +55,7 @@ impl Campaign {
             sums: Sums::new(&scenarios.named),
             failures,
             histories,
-            witness: Witness::call(),
+            watchdog: Watchdog::call(),
             progress: Progress::new(jobs.len() as u64, "{bar:30} {pos}/{len} runs, {eta} left  {msg}"),
             failed: AtomicU64::new(0),
             fail_fast: arguments.fail_fast,
@@ -94,7 +94,7 @@ impl Campaign {
         }
         // Closed after the sums were taken. Otherwise a failure in between would be counted but not named.
         let failures = self.failures.close();
-        self.witness.dismiss();
+        self.watchdog.dismiss();
         self.failures.count_late_ones(&mut results.report.tallies);
 
         let (mut json, report) = (RunJson::new(&results, failures, arguments.seed.is_some()), &results.report);
@@ -170,7 +170,7 @@ impl Listener for Campaign {
     }
 
     fn began(&self, job: &Job) {
-        self.witness.began(&self.command(job));
+        self.watchdog.began(&self.command(job));
     }
 
     fn run_failed(&self, job: &Job, ran: &Ran) {
@@ -191,14 +191,14 @@ impl Listener for Campaign {
                 self.stop.store(true, Ordering::Relaxed);
             }
         }
-        self.witness.ended(&self.command(job));
+        self.watchdog.ended(&self.command(job));
         self.progress.bar.set_message(shown::name(&self.scenarios.named[job.scenario].name).into_owned());
         self.progress.bar.inc(1);
     }
 
     fn panicked(&self, job: &Job, said: &str) {
         self.progress.say(&format!("{} seed {}: squall panicked: {said}", self.scenarios.named[job.scenario].name, job.seed));
-        self.witness.ended(&self.command(job));
+        self.watchdog.ended(&self.command(job));
     }
 }
 

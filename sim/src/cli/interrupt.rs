@@ -15,7 +15,7 @@ use crate::campaign::panics;
 const TICK: Duration = Duration::from_millis(100);
 
 /// The longest wait for standard error, which may be blocked.
-const PATIENCE: Duration = Duration::from_millis(300);
+const TIMEOUT: Duration = Duration::from_millis(300);
 
 type Tell = Box<dyn FnOnce() + Send>;
 
@@ -40,7 +40,7 @@ fn leave() -> ! {
         eprintln!("interrupted");
         let _ = said.send(());
     });
-    let _ = heard.recv_timeout(PATIENCE);
+    let _ = heard.recv_timeout(TIMEOUT);
     std::process::exit(i32::from(INTERRUPTED))
 }
 

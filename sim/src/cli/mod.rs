@@ -35,7 +35,7 @@ mod scenario;
 mod shrink;
 pub(crate) mod smoke;
 pub(crate) mod summary;
-mod witness;
+mod watchdog;
 
 use std::ffi::OsString;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -77,7 +77,7 @@ pub(crate) fn leave(code: u8, why: &str) -> ! {
     if code == UNSUPPORTED && std::env::args_os().any(|word| word == "--json") {
         let _ = output::json(&serde_json::json!({ "verdict": "not_supported", "message": why }));
     }
-    witness::Witness.dismiss();
+    watchdog::Watchdog.dismiss();
     std::process::exit(code.into())
 }
 
@@ -145,7 +145,7 @@ fn dispatch(command: Command) -> Result<u8, Refused> {
             print!("{}", String::from_utf8_lossy(&script));
             Ok(0)
         }
-        Command::Witness => Ok(witness::witness()),
+        Command::Watchdog => Ok(watchdog::watchdog()),
         #[cfg(feature = "mutants")]
         Command::Bugs { command } => bugs::bugs(&command),
     }

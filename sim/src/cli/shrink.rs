@@ -23,7 +23,7 @@ use crate::scenario::error::{read_file, without_bom};
 use crate::seeds::folder::write_whole;
 use crate::seeds::record::Record;
 use crate::seeds::replay::how_of;
-use crate::shrink::{Found, Search, Size, obstacle};
+use crate::shrink::{FailingRun, Search, Size, obstacle};
 use crate::system::Cause;
 
 /// The beginning of the comment that says where a shrunk record comes from.
@@ -141,13 +141,13 @@ impl Failing {
             || Refused(format!("{}: found a failure that does not come again, expected a deterministic run", shown::path(out)));
         let probe = system.probe(&plan, how, Steering::default()).filter(|probe| probe.failure.is_some()).ok_or_else(elusive)?;
         let can_shrink = self.obstacle.is_none();
-        let (first, events) = (Found { plan, probe }, budget.events * u64::from(can_shrink));
+        let (first, events) = (FailingRun { plan, probe }, budget.events * u64::from(can_shrink));
         let control = self.record.bug.as_ref().map(|_| How { arena: how.arena, ..How::default() });
         let (before, progress) = (first.size(), Progress::new(events, "{bar:30} {msg}"));
         let shared = Arc::new((Mutex::new(first.clone()), AtomicBool::new(false)));
         let (theirs, bar) = (Arc::clone(&shared), progress.bar.clone());
         let work = move || {
-            let found = &|found: &Found| theirs.0.lock().unwrap_or_else(PoisonError::into_inner).clone_from(found);
+            let found = &|found: &FailingRun| theirs.0.lock().unwrap_or_else(PoisonError::into_inner).clone_from(found);
             let spent = &|events| {
                 bar.inc(events);
                 !theirs.1.load(Ordering::Relaxed)

@@ -9,7 +9,7 @@ use squall_checkers::violation::{Evidence, Property, Violation};
 use squall_core::fault_model::Excuse;
 use squall_core::system::{Described as _, Judging, Sight};
 use squall_core::world::{DropReason, Observer, WorldEvent};
-use squall_linux::{Exit, Machine, Order, Report, Segment, request_in};
+use squall_linux::{Exit, Machine, Report, Request, Segment, request_in};
 use squall_raft::observation::RoleKind;
 use squall_raft::process::{DiskOp, Label as _};
 use squall_raft::types::NodeId;
@@ -176,7 +176,7 @@ impl Judge {
             self.judge_error(who, error);
         }
         if let Some(request) = request {
-            self.obey(who, request, at_ns);
+            self.execute(who, request, at_ns);
         } else if is_failure {
             self.fail(who, "output", Property::StateMachineSafety, &format!("prints: {short}"));
         }
@@ -208,7 +208,7 @@ impl Judge {
         }
     }
 
-    fn obey(&mut self, who: Who, request: &str, at_ns: u64) {
+    fn execute(&mut self, who: Who, request: &str, at_ns: u64) {
         let (word, rest) = request.split_once(' ').unwrap_or((request, ""));
         self.reports_progress |= word == "progress";
         if word == "progress" && who.1 > 0 {
@@ -341,8 +341,8 @@ impl Observer<Machine> for Judge {
                 self.processes.remove(&(node.0, 0));
             }
             WorldEvent::PowerLost { node, .. } => _ = self.dark.insert(node),
-            WorldEvent::RequestDelivered { to, request: Order::Stop, .. } => self.process((to.0, 0)).may_end = true,
-            WorldEvent::RequestDelivered { to, request: Order::Start(client, _), .. } => {
+            WorldEvent::RequestDelivered { to, request: Request::Stop, .. } => self.process((to.0, 0)).may_end = true,
+            WorldEvent::RequestDelivered { to, request: Request::Start(client, _), .. } => {
                 drop(self.processes.remove(&(to.0, *client)))
             }
             WorldEvent::Dropped { from, to, message, why: DropReason::Down, .. } if !self.dark.contains(&to) => {

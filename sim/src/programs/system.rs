@@ -20,7 +20,7 @@ use squall_core::system::{
 };
 use squall_core::world::Settings;
 use squall_entropy::v1::mix;
-use squall_linux::{Config, Machine, Order};
+use squall_linux::{Config, Machine, Request};
 use squall_raft::membership::Configuration;
 use squall_raft::types::NodeId;
 
@@ -225,7 +225,7 @@ impl Operator {
         self.client_starts += 1;
         let (nodes, start) = (cx.plan.nodes, self.client_starts);
         let seat = Seat { id: number.into(), nodes, start, seed: mix(cx.plan.seed, 0, start, 0, 0) >> 33 };
-        cx.request(NodeId(nodes + 1), Order::Start(number, self.programs.spec.client(number).fill(seat)));
+        cx.request(NodeId(nodes + 1), Request::Start(number, self.programs.spec.client(number).fill(seat)));
     }
 
     /// Connections live in the simulated kernels, so the arena cannot end them.
@@ -236,7 +236,7 @@ impl Operator {
                 farewells.into_iter().for_each(|(to, segment)| cx.send_for(NodeId(node), to, segment));
             }
             ArenaAction::Reset(one, other) => {
-                [(one, other), (other, one)].into_iter().for_each(|(at, with)| cx.request(NodeId(at), Order::Reset(with)))
+                [(one, other), (other, one)].into_iter().for_each(|(at, with)| cx.request(NodeId(at), Request::Reset(with)))
             }
             ArenaAction::PowerLoss(_) | ArenaAction::Other => {}
         }
@@ -247,12 +247,12 @@ impl Operator {
             SystemAction::WallClockJump { node, by_ns } => {
                 let by_ns = by_ns.cast_signed() * if mix(cx.plan.seed, node, by_ns, 0, 1).is_multiple_of(2) { 1 } else { -1 };
                 self.jumps_ns.entry(node).and_modify(|sum| *sum += by_ns);
-                cx.request(NodeId(node), Order::StepClock(by_ns));
+                cx.request(NodeId(node), Request::StepClock(by_ns));
             }
             SystemAction::Deployment { fault, nodes, begins: true }
                 if matches!(cx.plan.faults[fault as usize].what, What::Restart(_)) =>
             {
-                nodes.iter().for_each(|node| cx.request(NodeId(*node), Order::Stop));
+                nodes.iter().for_each(|node| cx.request(NodeId(*node), Request::Stop));
                 cx.tried(fault, true);
             }
             _ => {}
@@ -391,7 +391,7 @@ impl Caller<Programs> for NoCaller {
         &mut self,
         _: Turn<'_>,
         _: Option<&Asked<Programs>>,
-        _: (NodeId, Order),
+        _: (NodeId, Request),
         _: &mut ClientContext<'_, Programs>,
     ) -> Next<Programs> {
         Next::Nothing

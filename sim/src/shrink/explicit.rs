@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::times::each_struck;
-use super::{Edit, Found};
+use super::{Edit, FailingRun};
 use crate::plan::{Ends, Fault, Plan, When};
 use crate::run::settings::calm;
 use crate::scenario::{Cut, Mishap, Nanos, Range, Target, What};
@@ -16,7 +16,7 @@ pub(super) const SOURCES: [fn(&Plan, &Chronicle) -> Option<Plan>; 2] = [messages
 const MISHAPS_MAX: usize = 500;
 
 /// Names the nodes of targets that are drawn, and the places of a drawn change of the members.
-pub(super) fn targets(best: &Found) -> Vec<Edit> {
+pub(super) fn targets(best: &FailingRun) -> Vec<Edit> {
     let is_drawn = |who: &Target| !matches!(who, Target::Node(_) | Target::Leader | Target::Met | Target::Others);
     let nodes = best.plan.nodes;
     let mut edits = each_struck(best, move |fault, struck| {

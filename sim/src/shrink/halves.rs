@@ -1,10 +1,10 @@
 //! Edits that each take about half of a run's events or more. They come first, because all later candidates cost that much less.
 
 use super::removals::{self, retain};
-use super::{Edit, Found, edit, simpler, times};
+use super::{Edit, FailingRun, edit, simpler, times};
 use crate::plan::{Op, Plan};
 
-pub(super) fn all(best: &Found) -> Vec<Edit> {
+pub(super) fn all(best: &FailingRun) -> Vec<Edit> {
     let mut edits = Vec::new();
     if best.size().operations > 8 {
         edits.push(edit(|plan| thin(plan, 8)));

@@ -19,7 +19,7 @@ use serde::Serialize;
 use squall_checkers::printable::counted;
 use squall_checkers::violation::Property;
 
-pub(crate) use self::search::{Found, Search};
+pub(crate) use self::search::{FailingRun, Search};
 use crate::plan::{Plan, When};
 use crate::scenario::Expect;
 use crate::system::{Cause, Symptom};
@@ -53,7 +53,7 @@ impl fmt::Display for Size {
     }
 }
 
-impl Found {
+impl FailingRun {
     pub fn size(&self) -> Size {
         let operations = self.plan.clients.iter().map(|client| client.operations.len()).sum();
         Size { nodes: self.plan.nodes, faults: self.plan.faults.len(), operations, messages: self.probe.course.delivered }
@@ -205,8 +205,8 @@ mod tests {
             faults: [(when: At("1s"), what: Kill(Leader))], never: ["leader_killed"])"#;
         let plan = Arc::new(Plan::draw("lossy", &Scenario::parse("lossy.ron", text).expect("a valid scenario"), 1));
         let (system, how, told) = (key_value(), How::default(), Mutex::new(Vec::new()));
-        let best = Found { probe: system.probe(&plan, how, Steering::default()).expect("a run"), plan };
-        let found = &|it: &Found| told.lock().expect("no panic").push((it.plan.faults.len(), it.plan.network.loss_ppm));
+        let best = FailingRun { probe: system.probe(&plan, how, Steering::default()).expect("a run"), plan };
+        let found = &|it: &FailingRun| told.lock().expect("no panic").push((it.plan.faults.len(), it.plan.network.loss_ppm));
         Search { system, how, control: None, jobs: 1, budget: 200_000, runs: 0, best, found, spent: &|_| true }
             .spell_out_chance();
         assert_eq!(*told.lock().expect("no panic"), [(1, 0)]);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Edit, Found, edit};
+use super::{Edit, FailingRun, edit};
 use crate::plan::{Client, Operation, Pace, Plan, When};
 use crate::scenario::{Cut, Nanos, Range, Target, What, Whose};
 
@@ -10,7 +10,7 @@ use crate::scenario::{Cut, Nanos, Range, Target, What, Whose};
 const SLACK: Nanos = Nanos::ms(500);
 
 /// Removes what the run has never begun: operations, faults, and the rest of the safety phase.
-pub(super) fn unused(Found { plan, probe }: &Found) -> Vec<Edit> {
+pub(super) fn unused(FailingRun { plan, probe }: &FailingRun) -> Vec<Edit> {
     let (course, end_ns) = (&probe.course, probe.failed_at_ns);
     let begun = |client: &Client| course.operations.iter().filter(|it| it.client == client.id && it.at_ns <= end_ns).count();
     let counts: Vec<usize> = plan.clients.iter().map(begun).collect();
@@ -28,7 +28,7 @@ pub(super) fn three_nodes() -> Edit {
 }
 
 /// Leaves three nodes, or removes any single one.
-pub(super) fn nodes(best: &Found) -> Vec<Edit> {
+pub(super) fn nodes(best: &FailingRun) -> Vec<Edit> {
     let two_fewer = edit(|plan| (plan.nodes.max(3) - 1..=plan.nodes).rev().for_each(|node| remove_node(plan, node)));
     let ends = [best.plan.nodes, 1].into_iter().filter(|_| best.plan.nodes > 1);
     [three_nodes(), two_fewer].into_iter().chain(ends.map(|node| edit(move |plan| remove_node(plan, node)))).collect()
@@ -71,7 +71,7 @@ pub(crate) fn remove_node(plan: &mut Plan, gone: u64) {
 }
 
 /// Removes all faults, all operations, or all faults of a kind that has many.
-pub(super) fn whole_kinds(best: &Found) -> Vec<Edit> {
+pub(super) fn whole_kinds(best: &FailingRun) -> Vec<Edit> {
     let has_many = |kind: &&str| best.plan.faults.iter().filter(|fault| fault.what.kind() == *kind).count() > 2;
     let kinds =
         What::KINDS.into_iter().filter(has_many).map(|kind| edit(move |plan| plan.faults.retain(|it| it.what.kind() != kind)));
@@ -80,12 +80,12 @@ pub(super) fn whole_kinds(best: &Found) -> Vec<Edit> {
 }
 
 /// Removes so many faults in a row.
-pub(super) fn faults(best: &Found, length: usize) -> Vec<Edit> {
+pub(super) fn faults(best: &FailingRun, length: usize) -> Vec<Edit> {
     let count = best.plan.faults.len();
     (0..count).step_by(length).map(|from| edit(move |plan| drop(plan.faults.drain(from..count.min(from + length))))).collect()
 }
 
-pub(super) fn clients(best: &Found) -> Vec<Edit> {
+pub(super) fn clients(best: &FailingRun) -> Vec<Edit> {
     let count = best.plan.clients.len();
     let each = (0..count).filter(|_| count > 1).map(|at| edit(move |plan| drop(plan.clients.remove(at))));
     [edit(|plan| plan.clients.truncate(1)), edit(move |plan| plan.clients.truncate(count.div_ceil(2)))]
@@ -95,7 +95,7 @@ pub(super) fn clients(best: &Found) -> Vec<Edit> {
 }
 
 /// Removes so many operations in a row, counted over all clients.
-pub(super) fn operations(best: &Found, length: usize) -> Vec<Edit> {
+pub(super) fn operations(best: &FailingRun, length: usize) -> Vec<Edit> {
     let without = |from: usize| {
         edit(move |plan| {
             let mut places = 0..;

@@ -23,7 +23,7 @@ const EVENTS_PER_SYSTEM_CALL: u64 = 10;
 
 /// A plan and its failing run.
 #[derive(Clone, Debug)]
-pub(crate) struct Found {
+pub(crate) struct FailingRun {
     pub plan: Arc<Plan>,
     pub probe: Probe,
 }
@@ -38,16 +38,16 @@ pub(crate) struct Search<'a> {
     pub budget: u64,
     /// The candidates that were run so far.
     pub runs: u64,
-    pub best: Found,
+    pub best: FailingRun,
     /// Gets each better plan.
-    pub found: &'a (dyn Fn(&Found) + Sync),
+    pub found: &'a (dyn Fn(&FailingRun) + Sync),
     /// Gets the cost of each run, and returns whether to go on.
     pub spent: &'a (dyn Fn(u64) -> bool + Sync),
 }
 
 impl Search<'_> {
     /// Goes through a list of edits, which is made anew after each success. Each edit gets some tries.
-    pub(super) fn pass(&mut self, tries: usize, edits: impl Fn(&Found) -> Vec<Edit>) {
+    pub(super) fn pass(&mut self, tries: usize, edits: impl Fn(&FailingRun) -> Vec<Edit>) {
         let mut done = 0;
         while let Some(skipped) = self.first(tries, edits(&self.best).get(done..).unwrap_or_default(), u64::MAX) {
             done += skipped;
@@ -78,7 +78,7 @@ impl Search<'_> {
         Some(place)
     }
 
-    pub(super) fn keep(&mut self, found: Found) {
+    pub(super) fn keep(&mut self, found: FailingRun) {
         (self.found)(&found);
         self.best = found;
     }
@@ -124,7 +124,7 @@ impl Search<'_> {
     }
 
     /// Returns the cost of a candidate, and its run if that has the same failure.
-    fn run(&self, plan: Arc<Plan>, until_ns: u64) -> (u64, Option<Found>) {
+    fn run(&self, plan: Arc<Plan>, until_ns: u64) -> (u64, Option<FailingRun>) {
         let mut steering = self.best.probe.patience();
         steering.until_ns = steering.until_ns.min(Some(until_ns));
         let (mut cost, calls_before) = (START_EVENTS, system_calls());
@@ -132,6 +132,6 @@ impl Search<'_> {
         let probe = run(self.how, steering)
             .filter(|probe| probe.cause == self.best.probe.cause && probe.course.end_ns <= until_ns)
             .filter(|_| self.control.is_none_or(|how| run(how, Default::default()).is_some_and(|probe| probe.failure.is_none())));
-        (cost + (system_calls() - calls_before) * EVENTS_PER_SYSTEM_CALL, probe.map(|probe| Found { plan, probe }))
+        (cost + (system_calls() - calls_before) * EVENTS_PER_SYSTEM_CALL, probe.map(|probe| FailingRun { plan, probe }))
     }
 }

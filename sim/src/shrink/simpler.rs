@@ -1,7 +1,7 @@
 //! Edits that make settings, faults and clients plainer, and remove none of them.
 
 use super::times::{dues, each_struck, set_dues};
-use super::{Edit, Found, edit};
+use super::{Edit, FailingRun, edit};
 use crate::plan::short::{CALM_DISK, CALM_ENGINE, CALM_NETWORK, DiskChanges, NetworkChanges, RETRIES, TIMEOUT};
 use crate::plan::{Client, Op, Operation, Pace, Plan, Value};
 use crate::scenario::check::SEGMENT_BYTES;
@@ -11,12 +11,12 @@ use crate::scenario::range::Bound;
 use crate::scenario::{Cut, Expect, Range, What};
 
 /// Drops the expectations of the scenario that the failure does not need.
-pub(super) fn expectations(_: &Found) -> Vec<Edit> {
+pub(super) fn expectations(_: &FailingRun) -> Vec<Edit> {
     vec![edit(|plan| plan.sometimes.clear()), edit(|plan| plan.never.clear()), edit(|plan| plan.expect = Expect::Pass)]
 }
 
 /// Makes settings, links, disks and clocks calm: first as a whole, then field by field.
-pub(super) fn conditions(Found { plan, .. }: &Found) -> Vec<Edit> {
+pub(super) fn conditions(FailingRun { plan, .. }: &FailingRun) -> Vec<Edit> {
     // A user's state machine decides these two settings.
     let mut calm = *CALM_ENGINE;
     (calm.cluster_clients, calm.database) = (plan.engine.cluster_clients, plan.engine.database);
@@ -42,7 +42,7 @@ pub(super) fn conditions(Found { plan, .. }: &Found) -> Vec<Edit> {
 }
 
 /// Lowers the thresholds that only many operations reach.
-pub(super) fn thresholds(best: &Found) -> Vec<Edit> {
+pub(super) fn thresholds(best: &FailingRun) -> Vec<Edit> {
     if best.size().operations < 4 {
         return Vec::new();
     }
@@ -66,7 +66,7 @@ pub(super) fn lower_thresholds(plan: &mut Plan, divisor: u64) {
 }
 
 /// Replaces faults by milder or plainer ones.
-pub(super) fn faults(best: &Found) -> Vec<Edit> {
+pub(super) fn faults(best: &FailingRun) -> Vec<Edit> {
     each_struck(best, |fault, _| {
         fault.what = match fault.what.clone() {
             What::PowerLoss(who) => What::Kill(who),
@@ -80,7 +80,7 @@ pub(super) fn faults(best: &Found) -> Vec<Edit> {
 }
 
 /// Gives clients the usual settings and plain operations, and lets one client do the work of two.
-pub(super) fn clients(best: &Found) -> Vec<Edit> {
+pub(super) fn clients(best: &FailingRun) -> Vec<Edit> {
     let all =
         |change: fn(&mut Operation)| edit(move |plan| plan.clients.iter_mut().flat_map(|it| &mut it.operations).for_each(change));
     let called = best.probe.course.operations.clone();
@@ -121,7 +121,7 @@ pub(super) fn clients(best: &Found) -> Vec<Edit> {
 }
 
 /// Drops the first choice of a user's command that refers to answers, as in `Ack($Take.id) spending own else Take`.
-pub(super) fn choices(best: &Found) -> Vec<Edit> {
+pub(super) fn choices(best: &FailingRun) -> Vec<Edit> {
     let mut edits = Vec::new();
     for (client, its) in best.plan.clients.iter().enumerate() {
         for (at, operation) in its.operations.iter().enumerate() {
@@ -137,7 +137,7 @@ pub(super) fn choices(best: &Found) -> Vec<Edit> {
 }
 
 /// Gives the numbers of faults few digits, and replaces their ranges by single values.
-pub(super) fn numbers(best: &Found) -> Vec<Edit> {
+pub(super) fn numbers(best: &FailingRun) -> Vec<Edit> {
     (1..=3).flat_map(|digits| each_struck(best, move |fault, _| fault.what.visit(&mut Rounding { digits }))).collect()
 }
 
@@ -158,7 +158,7 @@ impl Fields for Rounding {
 }
 
 /// Puts the faults into the order in which they begin, and numbers faults and clients from 1.
-pub(super) fn names(Found { plan, probe }: &Found) -> Vec<Edit> {
+pub(super) fn names(FailingRun { plan, probe }: &FailingRun) -> Vec<Edit> {
     let began = Vec::from_iter(probe.course.faults.iter().map(|it| (plan.faults[it.fault].id.clone(), it.at_ns)));
     let sorted = edit(move |plan| plan.faults.sort_by_key(|fault| began.iter().find(|(id, _)| *id == fault.id).map(|it| it.1)));
     let clients = edit(|plan| plan.clients.iter_mut().zip(1..).for_each(|(client, id)| client.id = id));

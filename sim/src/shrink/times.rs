@@ -1,6 +1,6 @@
 //! Edits of times: of operations, of triggers, and of the whole run.
 
-use super::{Edit, Found, edit};
+use super::{Edit, FailingRun, edit};
 use crate::entropy::Stream;
 use crate::plan::{Client, Ends, Fault, Pace, Plan, When};
 use crate::run::record::course::Struck;
@@ -33,7 +33,7 @@ pub(super) fn set_dues(client: &mut Client, dues: impl IntoIterator<Item = u64>)
 }
 
 /// Gives operations the times that they had in the run. After that, the removal of one does not move the others.
-pub(super) fn of_operations(best: &Found) -> Vec<Edit> {
+pub(super) fn of_operations(best: &FailingRun) -> Vec<Edit> {
     let called = best.probe.course.operations.clone();
     vec![edit(move |plan| {
         for client in plan.clients.iter_mut().filter(|client| client.pace == Pace::AfterOutcome) {
@@ -71,12 +71,12 @@ pub(super) fn jitter(plan: &mut Plan, stream: &mut Stream) {
 }
 
 /// The part of the safety phase that the run has used.
-pub(super) fn busy_ns(best: &Found) -> u64 {
+pub(super) fn busy_ns(best: &FailingRun) -> u64 {
     best.probe.failed_at_ns.min(best.plan.safety.0)
 }
 
 /// Cuts a span of this length out of the run. Operations within it are dropped, or happen at its beginning.
-pub(super) fn cuts(best: &Found, length_ns: u64) -> Vec<Edit> {
+pub(super) fn cuts(best: &FailingRun, length_ns: u64) -> Vec<Edit> {
     let (length_ns, mut edits) = (length_ns / MS * MS, Vec::new());
     if length_ns < 20 * MS || best.plan.safety.0 < length_ns + PHASE_MIN_NS {
         return edits;
@@ -109,13 +109,13 @@ pub(super) fn cuts(best: &Found, length_ns: u64) -> Vec<Edit> {
 }
 
 /// One edit for each fault that has begun.
-pub(super) fn each_struck(best: &Found, change: impl Fn(&mut Fault, &Struck) + Copy + Sync + 'static) -> Vec<Edit> {
+pub(super) fn each_struck(best: &FailingRun, change: impl Fn(&mut Fault, &Struck) + Copy + Sync + 'static) -> Vec<Edit> {
     best.probe.course.faults.iter().cloned().map(|it| edit(move |plan| change(&mut plan.faults[it.fault], &it))).collect()
 }
 
 /// Lets triggers wait for the first event after a time, and names the leader where a fault has hit it. Such faults still hit
 /// the same situation when earlier events are gone.
-pub(super) fn near_triggers(best: &Found) -> Vec<Edit> {
+pub(super) fn near_triggers(best: &FailingRun) -> Vec<Edit> {
     let near = each_struck(best, |fault, struck| {
         if let When::On { nth: nth @ 4.., after, plus, .. } = &mut fault.when {
             (*nth, after.0) = (1, struck.at_ns - plus.0);
@@ -133,7 +133,7 @@ pub(super) fn near_triggers(best: &Found) -> Vec<Edit> {
 }
 
 /// Lets triggers count fewer events, and from an earlier time on.
-pub(super) fn earlier_triggers(best: &Found) -> Vec<Edit> {
+pub(super) fn earlier_triggers(best: &FailingRun) -> Vec<Edit> {
     let mut edits = Vec::new();
     for way in 0..3 {
         edits.extend(each_struck(best, move |fault, struck| match (way, &mut fault.when) {
@@ -147,7 +147,7 @@ pub(super) fn earlier_triggers(best: &Found) -> Vec<Edit> {
 }
 
 /// Replaces triggers by the times at which they have fired.
-pub(super) fn fixed_triggers(best: &Found) -> Vec<Edit> {
+pub(super) fn fixed_triggers(best: &FailingRun) -> Vec<Edit> {
     each_struck(best, fix_trigger)
 }
 
@@ -160,7 +160,7 @@ fn fix_trigger(fault: &mut Fault, struck: &Struck) {
 }
 
 /// Rounds each time as much as the failure allows.
-pub(super) fn rounded(best: &Found) -> Vec<Edit> {
+pub(super) fn rounded(best: &FailingRun) -> Vec<Edit> {
     let mut edits = Vec::new();
     for (unit, is_up) in [100 * MS, 10 * MS, MS, MS / 100].into_iter().flat_map(|unit| [(unit, false), (unit, true)]) {
         let round = move |ns: &mut u64| *ns = if is_up { ns.next_multiple_of(unit) } else { *ns / unit * unit };
@@ -185,7 +185,7 @@ pub(super) fn rounded(best: &Found) -> Vec<Edit> {
 }
 
 /// Ends the safety phase at a round time behind the failure, and leaves out the ends of faults that the run does not reach.
-pub(super) fn end_of_phase(best: &Found) -> Vec<Edit> {
+pub(super) fn end_of_phase(best: &FailingRun) -> Vec<Edit> {
     let end_ns = best.probe.failed_at_ns;
     let mut edits = each_struck(best, move |fault, struck| {
         if struck.ends_ns > end_ns {

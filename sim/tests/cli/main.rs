@@ -16,7 +16,7 @@ mod hunt;
 mod hunts;
 mod interrupt;
 mod lost_output;
-mod orders;
+mod admin_requests;
 #[cfg(programs)]
 mod programs;
 mod readme;

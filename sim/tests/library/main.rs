@@ -26,7 +26,7 @@ mod scenario_guide;
 mod scenario_plan;
 mod scenario_tables;
 mod scenario_written;
-mod slips;
+mod operator_errors;
 mod verdict_tables;
 mod world;
 

@@ -75,7 +75,7 @@ fn falls_short(edit: fn(&mut Plan), complaint: &str) -> Result<(), Failed> {
 pub fn check(plan: Plan) -> Result<(), String> {
     let mut activity = Activity { safety_ns: plan.safety.0, ..Activity::default() };
     let plan = Arc::new(plan);
-    let goes_on = matches!(plan.expect, Expect::Pass | Expect::Progresses);
+    let continues = matches!(plan.expect, Expect::Pass | Expect::Progresses);
     let run = start(&plan, &KvSubject, How::default(), &mut activity).map_err(|error| error.to_string())?;
     let outcome = run.finish(&mut activity);
     activity.close();
@@ -84,7 +84,7 @@ pub fn check(plan: Plan) -> Result<(), String> {
         return Err(format!("faults took effect that this test does not see: {:?}", outcome.faults));
     }
     activity.faults.iter().try_for_each(|fault| check_around(fault, &activity))?;
-    if goes_on {
+    if continues {
         check_end(&activity)?;
     }
     let did =

@@ -7,20 +7,21 @@
 //! Not here: the decision (`algorithm`).
 //! Read next: `core`, which finds the minimal set.
 
-mod core;
+mod conflict;
 mod death;
 mod minimal;
 mod possible;
 mod sources;
 mod text;
 
-use super::algorithm::{self, Found};
+use possible::Prefix;
+
+use super::algorithm::{self, SearchResult};
 use super::limits::Limits;
 use super::object::Bare;
 use super::{AnyHistory, HistoryOf, Illegal};
 use crate::history::{History, Outcome};
 use crate::model::Model;
-use possible::Prefix;
 
 /// The maximum number of operations of a core whose sources are searched.
 const ANSWERS_MAX: usize = 32;
@@ -202,7 +203,7 @@ pub(crate) fn explain_key(history: &dyn AnyHistory, of_key: &[u32], culprit: u64
     if death.states.is_empty() {
         death.states.extend(order.as_ref().and_then(|(_, reached)| reached.clone()));
     }
-    let core = core::find(&prefix, limits);
+    let core = conflict::find(&prefix, limits);
     let id = |place: &usize| prefix.operation(*place).id;
     let skipped = core.places.len().saturating_sub(ANSWERS_MAX);
     let told = core.places.iter().enumerate().filter(|(number, place)| skipped <= *number || **place == prefix.culprit);
@@ -223,7 +224,7 @@ pub(crate) fn explain_key(history: &dyn AnyHistory, of_key: &[u32], culprit: u64
 /// Returns an order of all operations that returned before the death, and the state that it leads to.
 fn order(prefix: &Prefix<'_>, limits: Limits<'_>) -> Option<(Vec<u64>, Option<Reached>)> {
     let object = prefix.just_before();
-    let Found::Order(order) = algorithm::judge(&*object, limits) else { return None };
+    let SearchResult::Order(order) = algorithm::judge(&*object, limits) else { return None };
     let ids = object.ids(&order);
     let reached = object.state_after(&order).map(|state| Reached { state, after: death::tail(&ids) });
     Some((ids, reached))

@@ -122,9 +122,9 @@ impl Teller<'_> {
     }
 
     fn answers(&self, explanation: &Explanation<()>, lines: &mut Vec<String>) {
-        let is_told = |answer: &&Answer| !answer.fits_initially;
+        let is_reported = |answer: &&Answer| !answer.fits_initially;
         let died_first = |answer: &&Answer| u64::from(answer.operation != explanation.operation);
-        let mut answers: Vec<_> = explanation.answers.iter().filter(is_told).collect();
+        let mut answers: Vec<_> = explanation.answers.iter().filter(is_reported).collect();
         sort::by_number(&mut answers, died_first);
         for answer in answers.iter().take(ANSWERS_SHOWN) {
             let id = answer.operation;

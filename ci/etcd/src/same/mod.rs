@@ -20,7 +20,7 @@ use crate::messages::{Done, Event, Grant, Number, TxnResponse, WatchCreate, Watc
 const TTL: Duration = Duration::from_secs(100_000);
 
 /// The time after which an event counts as missing.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 struct Both {
     theirs: etcd::Client,
@@ -40,7 +40,7 @@ async fn etcd_and_the_store_give_the_same_answers() -> Result<()> {
     let place = std::env::temp_dir().join(format!("squall-etcd-{}", std::process::id()));
     let (processes, theirs) = etcd::start(&place, 1).await?;
     let (_network, members) = Raft::cluster_in_memory(1).await?;
-    let ours = Store::at(&members[0])?.within(PATIENCE);
+    let ours = Store::at(&members[0])?.within(TIMEOUT);
     let mut both = Both { theirs, ours, draw: Draw::new(seed), events: Vec::new(), seen: BTreeMap::new() };
     let compared = both.run(number("SQUALL_REQUESTS")?.unwrap_or(5_000)).await;
     drop(processes);
@@ -157,10 +157,10 @@ async fn same_events((theirs, ours): &mut (Answers, Watch), last: u64) -> Result
     let is_short = |events: &[Event]| events.last().and_then(|event| event.item.as_ref()).is_none_or(|item| item.modified < last);
     let (mut their_events, mut our_events) = (Vec::new(), Vec::new());
     while is_short(&their_events) {
-        their_events.extend(tokio::time::timeout(PATIENCE, theirs.next::<WatchResponse>()).await??.events);
+        their_events.extend(tokio::time::timeout(TIMEOUT, theirs.next::<WatchResponse>()).await??.events);
     }
     while is_short(&our_events) {
-        our_events.extend(tokio::time::timeout(PATIENCE, ours.next()).await??.events.iter().map(translate::event));
+        our_events.extend(tokio::time::timeout(TIMEOUT, ours.next()).await??.events.iter().map(translate::event));
     }
     assert_eq!(their_events, our_events, "etcd and the store differ at {ours:?}");
     Ok(our_events)

@@ -1,12 +1,12 @@
 //! The program: arguments in, exit code out.
 //!
-//! Read next: `census` asks a cluster, `problems` judges it, `status` shows it, and `backup` writes and reads its files.
+//! Read next: `statuses` asks a cluster, `problems` judges it, `status` shows it, and `backup` writes and reads its files.
 
 mod arguments;
 mod backup;
-mod census;
 mod problems;
 mod status;
+mod statuses;
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -21,7 +21,7 @@ use squall_raft::status::ProblemKind;
 use squall_raft::{ClusterClient, Failure, Native, Snapshot, Who};
 
 use self::arguments::{Cli, Cluster, Command, Online};
-use self::census::Census;
+use self::statuses::Statuses;
 use crate::{Refused, shown, terminal, wal};
 
 /// Exit code for a call that had no effect, and for a cluster with problems.
@@ -131,8 +131,8 @@ fn run<F: Future<Output = Result<Report, Stop>>>(cluster: &Cluster, command: imp
 }
 
 async fn look(env: Standard, cluster: &Cluster) -> Result<Report, Stop> {
-    let census = Census::take(&env, cluster.at.as_slice().into_list(), cluster.timeout).await?;
-    Ok(status::of_all(&census, env.certificate_problem().await))
+    let statuses = Statuses::take(&env, cluster.at.as_slice().into_list(), cluster.timeout).await?;
+    Ok(status::of_all(&statuses, env.certificate_problem().await))
 }
 
 async fn carry_out(env: Standard, cluster: &Cluster, command: &Online) -> Result<Report, Stop> {

@@ -1,4 +1,4 @@
-//! The problems that a [`Census`] shows, one line for each.
+//! The problems that a [`Statuses`] shows, one line for each.
 //!
 //! Not here: the problems that a member finds by itself. They are quoted.
 
@@ -7,23 +7,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use squall_raft::Status;
 use squall_raft::status::{Breaker, Kind};
 
-use super::census::{Census, Row, is_one_cluster, own_address};
+use super::statuses::{Row, Statuses, is_one_cluster, own_address};
 
 /// The advice for any split. Either side may have writes that the other lacks.
 const KEEP_BOTH: &str = "stop the clients, and keep all folders until you have compared their data";
 
 /// All problems, the gravest first.
-pub(super) fn all(census: &Census) -> Vec<String> {
-    let parts = [other_clusters(census), copies(census), of_members(census), broken_links(census), of_addresses(census)];
+pub(super) fn all(statuses: &Statuses) -> Vec<String> {
+    let parts =
+        [other_clusters(statuses), copies(statuses), of_members(statuses), broken_links(statuses), of_addresses(statuses)];
     let mut said = BTreeSet::new();
-    parts.into_iter().flatten().chain(lost_quorum(census)).filter(|line| said.insert(line.clone())).collect()
+    parts.into_iter().flatten().chain(lost_quorum(statuses)).filter(|line| said.insert(line.clone())).collect()
 }
 
 /// The problems for which a call may be waiting.
-pub(super) fn of_members(census: &Census) -> Vec<String> {
-    let has_leader = census.leader().is_some();
+pub(super) fn of_members(statuses: &Statuses) -> Vec<String> {
+    let has_leader = statuses.leader().is_some();
     let mut problems = Vec::from_iter((!has_leader).then(|| "no member leads".to_owned()));
-    for Row { id, status, .. } in census.rows() {
+    for Row { id, status, .. } in statuses.rows() {
         match status {
             Err(why) if has_leader => problems.push(format!(
                 "node {id} does not answer: {why}; start it, or if it is lost for ever, run `squallctl remove {id}`"
@@ -42,13 +43,13 @@ pub(super) fn of_members(census: &Census) -> Vec<String> {
             }
         }
     }
-    problems.extend(reported(census));
+    problems.extend(reported(statuses));
     problems
 }
 
 /// The members that run, and cannot connect to each other. That may do no harm until the leader fails.
-pub(super) fn broken_links(census: &Census) -> Vec<String> {
-    let running = Vec::from_iter(census.rows().into_iter().filter_map(|row| row.status.ok().filter(|it| it.role.is_some())));
+pub(super) fn broken_links(statuses: &Statuses) -> Vec<String> {
+    let running = Vec::from_iter(statuses.rows().into_iter().filter_map(|row| row.status.ok().filter(|it| it.role.is_some())));
     let is_cut =
         |from: &Status, to: &Status| from.member(to.id).and_then(|to| to.breaker).is_some_and(|it| it != Breaker::Closed);
     let pairs = running.iter().flat_map(|one| running.iter().filter(|other| one.id < other.id).map(move |other| (one, other)));
@@ -59,9 +60,9 @@ pub(super) fn broken_links(census: &Census) -> Vec<String> {
 }
 
 /// The members' own problems. Several members may report the same one.
-fn reported(census: &Census) -> Vec<String> {
+fn reported(statuses: &Statuses) -> Vec<String> {
     let mut reporters = BTreeMap::<_, BTreeSet<_>>::new();
-    for (_, status) in census.ours() {
+    for (_, status) in statuses.ours() {
         for problem in &status.problems {
             reporters.entry((problem.kind, &problem.text)).or_default().insert(status.id);
         }
@@ -78,9 +79,9 @@ fn place((at, status): &(String, Status)) -> String {
     format!("{} (applied up to entry {})", own_address(status).unwrap_or(at), status.applied_index)
 }
 
-fn other_clusters(census: &Census) -> Vec<String> {
+fn other_clusters(statuses: &Statuses) -> Vec<String> {
     let mut clusters = Vec::<Vec<&(String, Status)>>::new();
-    for heard in &census.heard {
+    for heard in &statuses.heard {
         match clusters.iter_mut().find(|nodes| is_one_cluster(&nodes[0].1, &heard.1)) {
             Some(nodes) => nodes.push(heard),
             None => clusters.push(vec![heard]),
@@ -97,9 +98,9 @@ fn other_clusters(census: &Census) -> Vec<String> {
     lines.collect()
 }
 
-fn copies(census: &Census) -> Vec<String> {
+fn copies(statuses: &Statuses) -> Vec<String> {
     let mut places = BTreeMap::<_, Vec<_>>::new();
-    census.ours().for_each(|heard| places.entry(heard.1.id).or_default().push(place(heard)));
+    statuses.ours().for_each(|heard| places.entry(heard.1.id).or_default().push(place(heard)));
     let copied = places.into_iter().filter(|(_, places)| places.len() > 1);
     copied
         .map(|(id, at)| format!("split: found copies of node {id} at {}, expected one; {KEEP_BOTH}", at.join(" and ")))
@@ -107,12 +108,12 @@ fn copies(census: &Census) -> Vec<String> {
 }
 
 /// The addresses that lead to no member.
-fn of_addresses(census: &Census) -> Vec<String> {
-    let rows = census.rows();
+fn of_addresses(statuses: &Statuses) -> Vec<String> {
+    let rows = statuses.rows();
     let is_said =
         |at: &str, why: &str| rows.iter().any(|row| row.status.as_ref().is_err_and(|said| row.address == at || said == why));
-    let silent = census.silent.iter().filter(|(at, why)| !is_said(at, why));
-    let outside = census.ours().filter(|(_, status)| rows.iter().all(|row| row.id != status.id)).map(|(at, status)| {
+    let silent = statuses.silent.iter().filter(|(at, why)| !is_said(at, why));
+    let outside = statuses.ours().filter(|(_, status)| rows.iter().all(|row| row.id != status.id)).map(|(at, status)| {
         let why = if status.is_removed { "it was removed" } else { "it has not joined yet, or was removed" };
         format!("node {} at {at} is no member: {}", status.id, status.halted.as_deref().unwrap_or(why))
     });
@@ -120,9 +121,9 @@ fn of_addresses(census: &Census) -> Vec<String> {
 }
 
 /// A halted member counts as present, because its halt names a remedy that loses nothing.
-fn lost_quorum(census: &Census) -> Option<String> {
-    let view = census.view().filter(|_| census.ours().all(|(_, status)| status.leader.is_none()))?;
-    let mut voters = census.rows();
+fn lost_quorum(statuses: &Statuses) -> Option<String> {
+    let view = statuses.view().filter(|_| statuses.ours().all(|(_, status)| status.leader.is_none()))?;
+    let mut voters = statuses.rows();
     voters.retain(|row| view.member(row.id).is_some_and(|member| member.kind != Kind::Learner));
     let (present, all) = (voters.iter().filter(|row| row.status.is_ok()).count(), voters.len());
     (all > 0 && present <= all / 2).then(|| {
@@ -159,12 +160,12 @@ mod tests {
         status
     }
 
-    fn said(statuses: [&Status; 2]) -> String {
-        let mut census = Census::default();
-        for (at, status) in ["a:1", "b:1"].into_iter().zip(statuses) {
-            census.note(at, vec![(at.to_owned(), Ok(status.clone()))]);
+    fn said(both: [&Status; 2]) -> String {
+        let mut statuses = Statuses::default();
+        for (at, status) in ["a:1", "b:1"].into_iter().zip(both) {
+            statuses.note(at, vec![(at.to_owned(), Ok(status.clone()))]);
         }
-        all(&census).join("\n")
+        all(&statuses).join("\n")
     }
 
     #[tokio::test]

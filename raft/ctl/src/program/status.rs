@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use squall_raft::Status;
 use squall_raft::status::{Kind, Member};
 
-use super::census::{Census, Row};
+use super::statuses::{Row, Statuses};
 use super::{Client, FAILED, Report, problems};
 use crate::shown;
 
@@ -12,9 +12,9 @@ use crate::shown;
 const NONE: &str = "-";
 
 /// `own` is a problem of the operator's certificate.
-pub(super) fn of_all(census: &Census, own: Option<String>) -> Report {
-    let (answers, leader, any) = (census.rows(), census.leader(), census.view());
-    let problems = Vec::from_iter(problems::all(census).into_iter().chain(own));
+pub(super) fn of_all(statuses: &Statuses, own: Option<String>) -> Report {
+    let (answers, leader, any) = (statuses.rows(), statuses.leader(), statuses.view());
+    let problems = Vec::from_iter(problems::all(statuses).into_iter().chain(own));
     let row = |Row { id, address, status }: &Row<'_>| {
         let (seen, status) = (any.and_then(|any| any.member(*id)), status.as_ref().ok());
         let role = status.map_or("silent".to_owned(), |status| match (&status.halted, status.role) {
@@ -76,12 +76,12 @@ pub(super) fn members(members: &[Member]) -> Report {
 
 /// One line about what a call may be waiting for.
 pub(super) async fn progress(client: &Client) -> String {
-    let census = Census::of_members(client).await;
-    let mut parts = problems::of_members(&census);
-    for member in census.leader().iter().flat_map(|leader| &leader.members).filter(|member| member.kind == Kind::Learner) {
+    let statuses = Statuses::of_members(client).await;
+    let mut parts = problems::of_members(&statuses);
+    for member in statuses.leader().iter().flat_map(|leader| &leader.members).filter(|member| member.kind == Kind::Learner) {
         parts.extend(member.lag.map(|lag| format!("node {} lacks {lag} entries", member.id)));
     }
-    for (_, status) in &census.heard {
+    for (_, status) in &statuses.heard {
         parts.extend(
             status.snapshot_bytes_done.map(|bytes| format!("node {} is at {} MiB of a snapshot", status.id, bytes >> 20)),
         );

@@ -27,7 +27,7 @@ const BOOT: &str = "boot";
 
 /// A problem around the log, and its repair. Either a start would refuse the folder, or the log would be harmed later.
 #[derive(Debug)]
-pub(super) struct Mend {
+pub(super) struct FolderRepair {
     pub against: String,
     /// True if a start refuses the folder because of it.
     pub is_refused: bool,
@@ -56,18 +56,19 @@ pub(super) fn boot_of_unique(unique: u64) -> u32 {
 }
 
 /// The repairs that are needed around the log. `greatest` is the greatest boot number that the log shows.
-pub(super) fn mends(place: &Place, greatest: u32) -> Vec<Mend> {
+pub(super) fn folder_repairs(place: &Place, greatest: u32) -> Vec<FolderRepair> {
     let Some(server) = &place.server else { return Vec::new() };
     let new = greatest.checked_add(HIDDEN_BOOTS).map(BootNumber);
-    let mut mends: Vec<_> = place.obstacles().into_iter().map(|obstacle| mend(server, &obstacle, new)).collect();
+    let mut folder_repairs: Vec<_> =
+        place.obstacles().into_iter().map(|obstacle| folder_repair(server, &obstacle, new)).collect();
     if let (Ok(Some(last)), Some(new)) = (place.last_boot(), new)
         && last.0 < greatest
     {
         let path = shell::quoted(server.join(BOOT));
         let against = format!("{path}: found boot number {last}, expected at least {greatest}, which the log was written with");
-        mends.push(Mend { against, is_refused: false, what: What::LastBoot(new) });
+        folder_repairs.push(FolderRepair { against, is_refused: false, what: What::LastBoot(new) });
     }
-    mends
+    folder_repairs
 }
 
 /// The kind of an obstacle, in a few fixed words.
@@ -94,7 +95,7 @@ pub(super) fn path_of(obstacle: &OpenError) -> &Path {
     }
 }
 
-fn mend(server: &Path, obstacle: &OpenError, new: Option<BootNumber>) -> Mend {
+fn folder_repair(server: &Path, obstacle: &OpenError, new: Option<BootNumber>) -> FolderRepair {
     let number = || {
         new.map_or(What::Nothing("no number is left: let the node join as a new member, in a folder of its own"), What::LastBoot)
     };
@@ -112,10 +113,10 @@ fn mend(server: &Path, obstacle: &OpenError, new: Option<BootNumber>) -> Mend {
         }
         OpenError::Failed(failure) => What::Remove(failure.path.clone()),
     };
-    Mend { against: messages::at(path_of(obstacle), &obstacle.to_string()), is_refused: true, what }
+    FolderRepair { against: messages::at(path_of(obstacle), &obstacle.to_string()), is_refused: true, what }
 }
 
-impl Mend {
+impl FolderRepair {
     /// Adds the steps of this repair to `work`.
     pub fn add_to(&self, work: &mut Work, server: &Path) {
         match &self.what {

@@ -12,7 +12,7 @@ use squall_raft::store::format::{FileHeader, SECTOR_BYTES, SegmentId};
 use squall_raft::store::repair::{Change, Next, Plan, Planner};
 use squall_raft::store::{Identity, StoreError};
 
-use super::around::{self, Mend, What};
+use super::around::{self, FolderRepair, What};
 use super::survey::{self, AcceptsJson, BootJson, NO_SNAPSHOT, list};
 use super::work::Work;
 use super::{DAMAGED, messages, text};
@@ -32,8 +32,8 @@ pub(super) struct Wanted<'a> {
 
 /// All problems that were found, and their repairs.
 #[derive(Debug)]
-pub(super) struct Found {
-    mends: Vec<Mend>,
+pub(super) struct Diagnosis {
+    folder_repairs: Vec<FolderRepair>,
     plan: Plan,
 }
 
@@ -85,20 +85,20 @@ impl Wanted<'_> {
     }
 }
 
-impl Found {
+impl Diagnosis {
     /// Returns whether a start accepts the folder as it is.
     fn is_accepted(&self) -> bool {
-        self.plan.remedies.is_empty() && self.mends.iter().all(|mend| !mend.is_refused)
+        self.plan.remedies.is_empty() && self.folder_repairs.iter().all(|folder_repair| !folder_repair.is_refused)
     }
 
     /// Returns whether a start accepts the folder as it is, and the log will not be harmed later.
     fn is_fine(&self) -> bool {
-        self.plan.remedies.is_empty() && self.mends.is_empty()
+        self.plan.remedies.is_empty() && self.folder_repairs.is_empty()
     }
 
     /// Returns whether there is a problem that only people can solve.
     pub fn is_blocked(&self) -> bool {
-        self.mends.iter().any(|mend| matches!(mend.what, What::Nothing(_)))
+        self.folder_repairs.iter().any(|folder_repair| matches!(folder_repair.what, What::Nothing(_)))
     }
 
     fn forecast(&self) -> AcceptsJson {
@@ -107,8 +107,8 @@ impl Found {
 
     fn describe(&self, log: &Path) -> String {
         let mut out = String::new();
-        for mend in &self.mends {
-            out += &format!("{}\n  {}\n", mend.against, mend.does());
+        for folder_repair in &self.folder_repairs {
+            out += &format!("{}\n  {}\n", folder_repair.against, folder_repair.does());
         }
         for remedy in &self.plan.remedies {
             out += &format!("{}\n", messages::of_log(log, &remedy.against));
@@ -163,7 +163,7 @@ fn end_with(place: &Place, success: &str) -> Result<u8, Refused> {
 }
 
 /// Plans the repair. The inner error is the reason why there is no intact log to save.
-pub(super) fn look(place: &Place) -> Result<Result<Found, StoreError>, Refused> {
+pub(super) fn look(place: &Place) -> Result<Result<Diagnosis, StoreError>, Refused> {
     let mut disk = place.read_only();
     let (mut planner, mut op) = Planner::start(newest_identity(&mut disk)?);
     let plan = loop {
@@ -177,12 +177,12 @@ pub(super) fn look(place: &Place) -> Result<Result<Found, StoreError>, Refused> 
         }
     };
     let named = list(&mut disk)?.iter().map(|(file, _)| around::boot_of(file)).max();
-    let mut mends = around::mends(place, planner.last_boot().0.max(named.unwrap_or(0)));
-    if mends.iter().any(|mend| matches!(mend.what, What::LastBoot(_))) {
+    let mut folder_repairs = around::folder_repairs(place, planner.last_boot().0.max(named.unwrap_or(0)));
+    if folder_repairs.iter().any(|folder_repair| matches!(folder_repair.what, What::LastBoot(_))) {
         // The segments behind the damage may show a later boot number.
-        mends = around::mends(place, survey::survey(place, |_, _| Ok(()))?.greatest_boot);
+        folder_repairs = around::folder_repairs(place, survey::survey(place, |_, _| Ok(()))?.greatest_boot);
     }
-    Ok(Ok(Found { mends, plan }))
+    Ok(Ok(Diagnosis { folder_repairs, plan }))
 }
 
 /// The identity in the newest intact header. The recovery refuses a mixture of several logs.
@@ -202,17 +202,17 @@ pub(super) fn newest_identity(disk: &mut ReadOnly) -> Result<Identity, Refused> 
 }
 
 /// All steps, in a safe order: after each step, a start either refuses the folder or reads it like the final one.
-pub(super) fn work(place: &Place, found: &Found) -> Result<Work, Refused> {
+pub(super) fn work(place: &Place, found: &Diagnosis) -> Result<Work, Refused> {
     let mut work = Work::default();
     if let Some(server) = &place.server {
-        found.mends.iter().for_each(|mend| mend.add_to(&mut work, server));
+        found.folder_repairs.iter().for_each(|folder_repair| folder_repair.add_to(&mut work, server));
     }
     work.follow(&place.log, &found.plan)?;
     Ok(work)
 }
 
 /// Copies all data that will be removed, and then carries out the repair.
-fn carry_out(place: &Place, files: &mut Files, found: &Found, wanted: Wanted<'_>) -> Result<(), Refused> {
+fn carry_out(place: &Place, files: &mut Files, found: &Diagnosis, wanted: Wanted<'_>) -> Result<(), Refused> {
     let work = work(place, found)?;
     work.check_room(&place.log)?;
     let beside = || place.log.parent().unwrap_or(&place.log).to_owned();

@@ -325,7 +325,7 @@ fn boot_in(frame: &Frame) -> u32 {
 /// Describes the server's folder, and the outcome of a boot with it. A boot checks the folder before the log.
 fn with_folder(place: &Place, greatest_boot: u32, log: BootJson) -> (Option<FolderJson>, BootJson) {
     let Some(server) = &place.server else { return (None, log) };
-    let faults = around::mends(place, greatest_boot).into_iter().map(|mend| mend.against).collect();
+    let faults = around::folder_repairs(place, greatest_boot).into_iter().map(|folder_repair| folder_repair.against).collect();
     let last_boot = place.last_boot().ok().flatten().map(|last| last.0);
     let folder = FolderJson { path: server.display().to_string(), last_boot, greatest_boot, faults };
     let Some(first) = place.obstacles().into_iter().next() else { return (Some(folder), log) };

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+use std::sync::atomic::Ordering::SeqCst;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -147,7 +148,7 @@ fn kill_members() {
     let clients = Vec::from_iter(
         (0..CLIENTS).map(|client| runtime.spawn(work(cluster.within(patience(client)), client, Arc::clone(&recorder)))),
     );
-    let go_on = || {
+    let proceed = || {
         let goal = recorder.succeeded.load(SeqCst) + BETWEEN;
         let wait = async {
             while recorder.succeeded.load(SeqCst) < goal {
@@ -157,7 +158,7 @@ fn kill_members() {
         runtime.block_on(async { tokio::time::timeout(LONG, wait).await }).expect("the cluster goes on");
     };
     for kill in 0..KILLS {
-        go_on();
+        proceed();
         let leader = runtime.block_on(cluster.verify_leader()).unwrap();
         let leader = ids.iter().position(|id| *id == leader.0).unwrap();
         // The leader, the leader with its folder, a follower with its folder, and all at once.
@@ -175,7 +176,7 @@ fn kill_members() {
             assert_eq!(std::mem::replace(&mut ids[at], id) != id, loses_folder, "kill {kill}");
         }
     }
-    go_on();
+    proceed();
     recorder.is_over.store(true, SeqCst);
     clients.into_iter().for_each(|client| runtime.block_on(client).unwrap());
     assert_eq!(runtime.block_on(cluster.members()).unwrap().len(), 3);

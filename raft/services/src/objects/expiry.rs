@@ -33,7 +33,7 @@ const TICK_NS_MAX: u64 = 60_000_000_000;
 const GRACE_NS: u64 = 1_000_000_000;
 
 /// A deposed leader waits so long for the answer to its command, and looks at no stamps meanwhile.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The most stamps in one look and in one command.
 const STAMPS_MAX: usize = 4_096;
@@ -94,7 +94,7 @@ impl Timers {
     /// Begins timers for new stamps, and acts on those that have ended. Returns whether more stamps wait.
     async fn step<E: Env>(&mut self, raft: &Raft<Objects, E>) -> Result<bool, Failure> {
         let look = raft.read_with(Consistency::Local, self.look(raft.env().now())).await?;
-        let (now, status, raft) = (raft.env().now(), raft.status(), raft.within(raft.client()?.pace().limit(PATIENCE)));
+        let (now, status, raft) = (raft.env().now(), raft.status(), raft.within(raft.client()?.pace().limit(TIMEOUT)));
         let tick = self.note(&look, now);
         self.leads_since = status.is_leader().then(|| self.leads_since.unwrap_or((now, look.clock_ns)));
         let may_tick = status.is_leader() && status.cluster_version > Some(1) && !mutant!(RestartCountsAnew);

@@ -232,7 +232,7 @@ impl Machine for Objects {
     }
 
     async fn tend<E: Env>(raft: Raft<Self, E>) {
-        tokio::join!(biased; super::expiry::tend(raft.clone()), super::upkeep::tend(raft));
+        tokio::join!(biased; super::expiry::tend(raft.clone()), super::maintenance::tend(raft));
     }
 }
 

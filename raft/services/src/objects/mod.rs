@@ -21,7 +21,7 @@ mod store;
 mod table;
 mod transact;
 mod txn;
-mod upkeep;
+mod maintenance;
 mod watch;
 
 pub use self::error::{Error, Part};

@@ -3,7 +3,7 @@
 //! Room is freed only by a new snapshot, which must fit beside the old one. So a member has two limits: its state takes at most a
 //! third of the volume, and a *margin* stays free beside the next snapshot. Deletions and commands in flight use that margin.
 //!
-//! Not here: the measurements ([`super::upkeep`]), the room of the others ([`crate::peers`]).
+//! Not here: the measurements ([`super::maintenance`]), the room of the others ([`crate::peers`]).
 
 use std::any::Any;
 use std::sync::{Arc, Mutex};

@@ -162,12 +162,12 @@ async fn wait_for_end(store: &Store, cx: &Context, key: &str, (sent, ttl): (Dura
         cx.sleep(last.unwrap_or(Duration::MAX).min(2 * QUICK)).await;
         let asked = cx.now();
         let probed = store.txn(probe.clone()).await;
-        let is_handed_over = std::mem::replace(&mut leader, store.cluster().leader()) != leader;
+        let is_transferred = std::mem::replace(&mut leader, store.cluster().leader()) != leader;
         match probed {
             Ok(probed) if !probed.succeeded => break,
             Ok(_) if cx.now() - began < 3 * QUICK && cx.now() - asked < QUICK => {
                 served += cx.now() - began;
-                allowed += if is_handed_over { handovers.next().unwrap_or(QUICK * 3 / 2) } else { Duration::ZERO };
+                allowed += if is_transferred { handovers.next().unwrap_or(QUICK * 3 / 2) } else { Duration::ZERO };
             }
             Ok(_) | Err(Error::Cluster(Failure::OutOfTime(_) | Failure::Unknown(_))) => allowed += DELAY_EACH,
             Err(error) => return Err(error),

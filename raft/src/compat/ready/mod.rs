@@ -206,7 +206,7 @@ pub struct RawNode {
     now: LocalTime,
     pending: Pending,
     /// Batches that were handed out, oldest first, and whether they are known to be durable.
-    under_way: VecDeque<UnderWay>,
+    in_flight: VecDeque<InFlight>,
     /// Number of the next batch.
     batches: u64,
     soft_state: SoftState,
@@ -220,7 +220,7 @@ pub struct RawNode {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct UnderWay {
+struct InFlight {
     end: IoId,
     is_durable: bool,
     restores: bool,
@@ -262,7 +262,7 @@ impl RawNode {
             core: Core::new(config, Boot { now, entropy, number }, restored),
             now,
             pending,
-            under_way: VecDeque::new(),
+            in_flight: VecDeque::new(),
             batches: 0,
             soft_state: SoftState { leader: None, role: RoleKind::Follower },
             handed_out: applied,
@@ -380,12 +380,12 @@ impl RawNode {
         if !receipt.is_of(&self.core) {
             return;
         }
-        let first = self.batches - self.under_way.len() as u64;
+        let first = self.batches - self.in_flight.len() as u64;
         let position = receipt.number().checked_sub(first).and_then(|position| usize::try_from(position).ok());
-        if let Some(batch) = position.and_then(|position| self.under_way.get_mut(position)) {
+        if let Some(batch) = position.and_then(|position| self.in_flight.get_mut(position)) {
             batch.is_durable = true;
         }
-        while let Some(batch) = self.under_way.pop_front_if(|batch| batch.is_durable) {
+        while let Some(batch) = self.in_flight.pop_front_if(|batch| batch.is_durable) {
             self.restoring -= u32::from(batch.restores);
             self.pending.release(batch.end);
             self.input(Input::Durable(batch.end));
@@ -414,7 +414,7 @@ impl RawNode {
         let (end, content) = self.pending.take_batch()?;
         let number = self.batches;
         self.batches += 1;
-        self.under_way.push_back(UnderWay { end, is_durable: false, restores: content.restore.is_some() });
+        self.in_flight.push_back(InFlight { end, is_durable: false, restores: content.restore.is_some() });
         Some(Batch::new(&self.core, number, content))
     }
 

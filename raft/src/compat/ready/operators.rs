@@ -64,7 +64,7 @@ impl RawNode {
     /// # Errors
     /// If the node does not lead, or cannot hand over to that member. The node then goes on leading.
     pub fn hand_over(&mut self, to: Option<NodeId>, ticks: u32) -> Result<RequestId, OperatorError<HandoverError>> {
-        self.settle_lost_handover();
+        self.settle_lost_transfer();
         let ticket = self.pending.begin();
         self.input(Input::HandOver { ticket, to, within_ns: u64::from(ticks) * TICK_NS });
         self.pending.end()?;
@@ -79,16 +79,16 @@ impl RawNode {
 
     /// Takes the next outcome of a change or a handover. Each accepted request has one. Inputs of any kind may bring it.
     pub fn next_outcome(&mut self) -> Option<(RequestId, OperatorOutcome)> {
-        self.settle_lost_handover();
+        self.settle_lost_transfer();
         self.pending.operator_outcomes.pop_front()
     }
 
     /// Tells the outcome of a handover by the next leader, if it is known in time. The old leader often learns of the later term
     /// before it learns who campaigns, because the request for its vote waits for a disk.
-    fn settle_lost_handover(&mut self) {
+    fn settle_lost_transfer(&mut self) {
         let leader = self.core.leader();
         let is_settled = |handover: &mut Handover| leader.is_some() || self.now >= handover.until;
-        if let Some(Handover { ticket, to, .. }) = self.pending.lost_handover.take_if(is_settled) {
+        if let Some(Handover { ticket, to, .. }) = self.pending.lost_transfer.take_if(is_settled) {
             let outcome = if leader == Some(to) { OperatorOutcome::HandOver(Ok(to)) } else { OperatorOutcome::Unknown };
             self.pending.operator_outcomes.push_back((ticket, outcome));
         }

@@ -49,7 +49,7 @@ pub(super) struct Pending {
     /// The newest accepted handover.
     pub handover: Option<Handover>,
     /// A handover whose leader learned of a later term, and not who began it.
-    pub lost_handover: Option<Handover>,
+    pub lost_transfer: Option<Handover>,
 }
 
 /// Work on a part of a snapshot.
@@ -82,7 +82,7 @@ impl Pending {
             outcomes: Vec::new(),
             changes: Vec::new(),
             handover: None,
-            lost_handover: None,
+            lost_transfer: None,
         }
     }
 
@@ -236,7 +236,7 @@ impl Pending {
                 self.operator_outcomes.push_back((ticket, OperatorOutcome::HandOver(Err(why))));
             }
             Effect::Abandoned { ticket } if self.handover.is_some_and(|handover| handover.ticket == ticket) => {
-                self.lost_handover = self.handover.take();
+                self.lost_transfer = self.handover.take();
             }
             Effect::Abandoned { ticket } => {
                 self.end_change(ticket);

@@ -103,9 +103,9 @@ fn receipts_of_another_boot_are_dropped() {
     assert!(matches!(started.writes(), [Write::Start { boot: BootNumber(2), .. }]));
     node.campaign().expect_err("it was started a moment ago");
     node.persisted(late.persisted());
-    assert!(!node.under_way.is_empty(), "the present start is not durable");
+    assert!(!node.in_flight.is_empty(), "the present start is not durable");
     node.persisted(started.persisted());
-    assert!(node.under_way.is_empty());
+    assert!(node.in_flight.is_empty());
 }
 
 #[test]

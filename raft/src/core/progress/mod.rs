@@ -25,9 +25,9 @@
 //!
 //! Not here: the limits on appends under way ([`super::inflight`]). Read next: [`super::replication`].
 
-mod shipment;
+mod snapshot_transfer;
 
-use self::shipment::Shipment;
+use self::snapshot_transfer::SnapshotTransfer;
 use super::inflight::{Inflight, Room, Sent};
 use crate::limit::Limit;
 use crate::types::{LocalTime, LogIndex};
@@ -94,7 +94,7 @@ enum Mode {
     /// Entries stream out.
     Replicate { inflight: Inflight },
     /// The log no longer has the entries that the follower needs.
-    Snapshot(Shipment),
+    Snapshot(SnapshotTransfer),
 }
 
 impl Progress {
@@ -136,8 +136,8 @@ impl Progress {
 
     /// Returns whether enough entries wait for the next append of a stream.
     const fn is_due(&self, last: LogIndex) -> bool {
-        let (waiting, under_way) = (last.next().0.saturating_sub(self.next.0), self.next.0 - self.matched.next().0);
-        waiting > HELD_MAX || waiting > 0 && waiting * APPENDS_PER_ROUND_TRIP >= under_way
+        let (waiting, in_flight) = (last.next().0.saturating_sub(self.next.0), self.next.0 - self.matched.next().0);
+        waiting > HELD_MAX || waiting > 0 && waiting * APPENDS_PER_ROUND_TRIP >= in_flight
     }
 
     /// The appends of the stream that are under way; `None` while the point of agreement is unknown.
@@ -297,7 +297,7 @@ impl Progress {
 
 #[cfg(test)]
 mod tests {
-    use super::shipment::WAITED_MAX;
+    use super::snapshot_transfer::WAITED_MAX;
     use super::*;
     use crate::message::SnapshotPart;
     use crate::types::LogId;
@@ -315,14 +315,14 @@ mod tests {
         let (mut progress, last) = (replicating(), LogId::new(1, 3));
         progress.begin_repair(last);
         for _ in 0..20 {
-            assert!(progress.goes_on_with_repair());
+            assert!(progress.continues_repair());
             progress.asks_again();
         }
         let mut unreadable = progress.clone();
-        assert_eq!((0..20).filter(|_| progress.goes_on_with_repair()).count(), 4);
+        assert_eq!((0..20).filter(|_| progress.continues_repair()).count(), 4);
         unreadable.feed_snapshot(last);
         unreadable.asks_again();
-        assert!(!unreadable.goes_on_with_repair());
+        assert!(!unreadable.continues_repair());
     }
 
     #[test]
@@ -333,11 +333,11 @@ mod tests {
         repair.begin_repair(last);
         let mut unreadable = repair.clone();
         unreadable.feed_snapshot(last);
-        let goes_on = [needed, repair, unreadable].map(|mut progress| {
+        let continues = [needed, repair, unreadable].map(|mut progress| {
             progress.end_repair_if_over();
             progress.snapshot().is_some()
         });
-        assert_eq!(goes_on, [true, true, false]);
+        assert_eq!(continues, [true, true, false]);
     }
 
     #[test]
@@ -358,7 +358,7 @@ mod tests {
     /// The follower's disk may have room for entries, and none for a snapshot.
     #[test]
     fn a_repair_ends_if_it_gets_no_further() {
-        for (advances, goes_on) in [(true, true), (false, false)] {
+        for (advances, continues) in [(true, true), (false, false)] {
             let (mut progress, last) = (replicating(), LogId::new(1, 3));
             progress.begin_repair(last);
             for round in 0..200 {
@@ -372,7 +372,7 @@ mod tests {
                 }
                 progress.asks_again();
             }
-            assert_eq!(progress.goes_on_with_repair(), goes_on);
+            assert_eq!(progress.continues_repair(), continues);
         }
     }
 
@@ -422,10 +422,10 @@ mod tests {
 
     #[test]
     fn few_entries_wait_for_company_behind_many_and_never_behind_few() {
-        let least_to_send = |under_way: u64| {
+        let least_to_send = |in_flight: u64| {
             let mut progress = replicating();
-            progress.sent(up_to(5 + under_way));
-            (0..9).find(|waiting| progress.may_send(LogIndex(5 + under_way + waiting), room(8)))
+            progress.sent(up_to(5 + in_flight));
+            (0..9).find(|waiting| progress.may_send(LogIndex(5 + in_flight + waiting), room(8)))
         };
         assert_eq!([1, 5, 6, 10, 11, 9_999].map(least_to_send), [1, 1, 2, 2, 3, 3].map(Some));
     }
@@ -527,14 +527,14 @@ mod tests {
     #[test]
     fn fewer_parts_are_under_way_after_a_loss() {
         let mut progress = feeding(400);
-        let mut under_way = Vec::new();
+        let mut in_flight = Vec::new();
         for round in 0..=12 {
-            under_way.push(std::iter::from_fn(|| send_part(&mut progress)).count());
+            in_flight.push(std::iter::from_fn(|| send_part(&mut progress)).count());
             progress.heartbeat_sent(round);
             progress.heartbeat_answered(round, LogIndex(0));
         }
-        under_way.retain(|parts| *parts > 0);
-        assert_eq!(under_way, [4, 2, 1]);
+        in_flight.retain(|parts| *parts > 0);
+        assert_eq!(in_flight, [4, 2, 1]);
     }
 
     #[test]

@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 
-use super::record::{Found, Record};
+use super::record::{OnDisk, Record};
 use crate::process::{DiskError, DiskOp, DiskReply, FileName, OpId};
 use crate::store::names::IDENTITY_NAMES;
 use crate::store::rereads::{BadRead, Condition, Rereads};
@@ -42,7 +42,7 @@ struct Write {
 pub(super) struct Files {
     /// The file that does not hold the newest durable record.
     older: usize,
-    under_way: Option<Write>,
+    in_flight: Option<Write>,
     /// News that can wait are not written before this time.
     rests_until: LocalTime,
     /// True if the record has changed since the last write began, or if that write failed.
@@ -58,10 +58,10 @@ impl Files {
 
     /// Begins to write the record, if it has changed and no write is under way.
     pub fn save(&mut self, now: LocalTime, record: &mut Record, store: &mut Wal, out: &mut impl Output) {
-        if self.is_behind && self.under_way.is_none() {
+        if self.is_behind && self.in_flight.is_none() {
             record.batches = store.batches();
             let write = self.next_write(record);
-            self.under_way = Some(Write { behind: store.under_way(), op: store.start_beside(write, out), began: now });
+            self.in_flight = Some(Write { behind: store.in_flight(), op: store.start_background_op(write, out), began: now });
         }
     }
 
@@ -69,7 +69,7 @@ impl Files {
     #[cfg(feature = "driver")]
     pub fn write_again(&mut self, file: &FileName) {
         self.is_behind = true;
-        if self.under_way.is_none() {
+        if self.in_flight.is_none() {
             self.older = usize::from(*file == name(1));
         }
     }
@@ -80,19 +80,19 @@ impl Files {
     }
 
     pub fn is_writing(&self, op: OpId) -> bool {
-        self.under_way.is_some_and(|write| write.op == op)
+        self.in_flight.is_some_and(|write| write.op == op)
     }
 
     /// Takes the end of the write. After a failure, the next write goes to the same file. Returns whether it shows that the disk
     /// works for the log, whose present operation may have waited for it.
     pub fn written(&mut self, now: LocalTime, is_ok: bool, store: &Wal) -> bool {
-        let Some(Write { began, behind, .. }) = self.under_way.take() else { return false };
+        let Some(Write { began, behind, .. }) = self.in_flight.take() else { return false };
         self.rests_until = began.plus_ns(now.0.saturating_sub(began.0).saturating_mul(SHARE));
         if is_ok {
             self.turn();
         }
         self.is_behind |= !is_ok;
-        is_ok && behind != store.under_way()
+        is_ok && behind != store.in_flight()
     }
 
     const fn turn(&mut self) {
@@ -101,7 +101,7 @@ impl Files {
 
     /// Returns whether the disk has the present record.
     pub const fn is_saved(&self) -> bool {
-        !self.is_behind && self.under_way.is_none()
+        !self.is_behind && self.in_flight.is_none()
     }
 }
 
@@ -109,7 +109,7 @@ impl Files {
 #[derive(Clone, Debug)]
 pub(in crate::node) struct Opening {
     pub recovered: Recovered,
-    under_way: (OpId, DiskOp),
+    in_flight: (OpId, DiskOp),
     rest: VecDeque<DiskOp>,
     /// The length of each file that exists.
     lengths: [Option<u64>; 2],
@@ -125,11 +125,11 @@ pub(in crate::node) struct Opening {
 
 impl Opening {
     pub fn begin(recovered: Recovered, store: &mut Wal, out: &mut impl Output) -> Self {
-        let under_way = (store.start_beside(DiskOp::List, out), DiskOp::List);
+        let in_flight = (store.start_background_op(DiskOp::List, out), DiskOp::List);
         let (reads, rereads, files) = Default::default();
         Self {
             recovered,
-            under_way,
+            in_flight,
             rest: VecDeque::new(),
             lengths: [None; 2],
             reads,
@@ -140,8 +140,8 @@ impl Opening {
         }
     }
 
-    pub fn is_under_way(&self, op: OpId) -> bool {
-        self.under_way.0 == op
+    pub fn is_in_flight(&self, op: OpId) -> bool {
+        self.in_flight.0 == op
     }
 
     /// Takes the end of the operation under way, and starts the next one. Returns true when the record of this start is durable.
@@ -149,7 +149,7 @@ impl Opening {
     pub(super) fn disk_done(
         &mut self,
         result: &Result<DiskReply, DiskError>,
-        make: impl FnOnce(Found, &Recovered) -> Record,
+        make: impl FnOnce(OnDisk, &Recovered) -> Record,
         store: &mut Wal,
         out: &mut impl Output,
     ) -> Result<bool, StoreError> {
@@ -158,7 +158,7 @@ impl Opening {
             return fail(error);
         }
 
-        match (&self.under_way.1, result) {
+        match (&self.in_flight.1, result) {
             (DiskOp::List, Ok(DiskReply::Files(files))) => self.listed(files),
             (DiskOp::Read { file, .. }, _) => self.reads.push((usize::from(*file == name(1)), result.clone())),
             (_, Ok(_)) => {}
@@ -180,7 +180,7 @@ impl Opening {
             self.files.turn();
             return Ok(true);
         };
-        self.under_way = (store.start_beside(next.clone(), out), next);
+        self.in_flight = (store.start_background_op(next.clone(), out), next);
         Ok(false)
     }
 
@@ -199,8 +199,8 @@ impl Opening {
     }
 
     /// Ends a round of reads. Returns `None` if another one must follow.
-    fn judge_reads(&mut self) -> Result<Option<Found>, StoreError> {
-        let (mut found, mut all_bytes, mut failure) = (Found::default(), Vec::new(), None);
+    fn judge_reads(&mut self) -> Result<Option<OnDisk>, StoreError> {
+        let (mut found, mut all_bytes, mut failure) = (OnDisk::default(), Vec::new(), None);
         for (which, result) in std::mem::take(&mut self.reads) {
             failure = failure.or(result.as_ref().err().copied());
             let bytes = if let Ok(DiskReply::Bytes(bytes)) = result { bytes } else { Bytes::new() };
@@ -220,7 +220,7 @@ impl Opening {
         }
     }
 
-    fn add(&mut self, found: &mut Found, which: usize, record: Option<Record>) {
+    fn add(&mut self, found: &mut OnDisk, which: usize, record: Option<Record>) {
         let Some(record) = record else {
             found.is_damaged = true;
             return;
@@ -235,7 +235,7 @@ impl Opening {
         }
     }
 
-    fn plan_write(&mut self, mut found: Found, make: impl FnOnce(Found, &Recovered) -> Record) {
+    fn plan_write(&mut self, mut found: OnDisk, make: impl FnOnce(OnDisk, &Recovered) -> Record) {
         let is_incomplete = self.lengths.iter().any(|len| len.is_none_or(|len| len == 0));
         found.is_damaged |= is_incomplete && found.record.is_some();
         // A file that could not be read may be readable at the next start, and must not win against this record then.

@@ -13,13 +13,13 @@
 //! Nobody can notice a copy if all the members that it meets have heard nothing of the real folder since the copy was made.
 //! Members of older releases do not greet and bear no tag, so they are heard as before.
 //!
-//! This file starts and halts the node. `meetings` exchanges the greetings, `verdict`, `founding` and `renewal` judge them,
+//! This file starts and halts the node. `meetings` exchanges the greetings, `verdict`, `bootstrap` and `renewal` judge them,
 //! `digests` compares the state machines, and `record` and `files` keep the memory.
 
+mod bootstrap;
 mod digests;
 mod files;
-mod founding;
-mod meetings;
+mod handshake;
 mod record;
 mod renewal;
 mod verdict;
@@ -28,7 +28,7 @@ use std::mem::replace;
 
 pub(super) use self::digests::Digests;
 pub(super) use self::files::Opening;
-pub(super) use self::meetings::Identity;
+pub(super) use self::handshake::Identity;
 use self::record::Record;
 pub use self::record::remembered;
 use super::log_time::NOBODY;
@@ -103,7 +103,7 @@ impl<S: StateMachine> Node<S> {
         out: &mut Effects<Self>,
     ) -> bool {
         match (&mut self.phase, &mut self.identity) {
-            (NodePhase::Opening(opening), _) if opening.is_under_way(op) => {
+            (NodePhase::Opening(opening), _) if opening.is_in_flight(op) => {
                 let (config, boot, batches) = (&self.config.raft, self.boot, self.store.batches());
                 let make =
                     |found, recovered: &crate::store::Recovered| Record::of_start(found, config, boot, &recovered.log, batches);
@@ -183,12 +183,12 @@ impl<S: StateMachine> Node<S> {
         if let (NodePhase::Running(running), Some(identity)) = (&self.phase, &self.identity)
             && identity.is_due(now, &running.core)
         {
-            self.catch_up_on_meetings(now, out);
+            self.catch_up_on_handshakes(now, out);
         }
     }
 
     #[cold]
-    fn catch_up_on_meetings(&mut self, now: LocalTime, out: &mut Effects<Self>) {
+    fn catch_up_on_handshakes(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         if let Some(Some(member)) = self.with_identity(now, out, Identity::refresh)
             && let Ok(change) = self.adapt(Change::default().renewed(member))
         {

@@ -16,7 +16,7 @@ use crate::config::Config;
 use crate::digest::Digest;
 use crate::entry::Payload;
 use crate::greeting::fields::{Reader, Writer};
-use crate::greeting::{Founding, History, Objection, Position, STARTS_KEPT, Start};
+use crate::greeting::{Bootstrap, History, Objection, Position, STARTS_KEPT, Start};
 use crate::hash_encoding::Sink as _;
 use crate::log_view::{LogView, View};
 use crate::membership::Configuration;
@@ -48,7 +48,7 @@ pub(super) struct Record {
     pub batches: u64,
     /// The members by which the node acts until its log names others.
     pub first: Configuration,
-    pub founding: Founding,
+    pub bootstrap: Bootstrap,
     /// Set for good when another member has refused this folder.
     pub refused: Option<Objection>,
     pub known: Vec<Known>,
@@ -71,7 +71,7 @@ pub(super) struct Known {
 
 /// The state of the identity files at a start.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Found {
+pub(super) struct OnDisk {
     /// The newest whole record.
     pub record: Option<Record>,
     /// True if a file is damaged. It may have been the newer one.
@@ -80,7 +80,7 @@ pub(super) struct Found {
 
 impl Record {
     /// The record of a start: the one that was found with one more start, or a new one.
-    pub fn of_start(found: Found, config: &Config, boot: Boot, log: &LogView, batches: u64) -> Self {
+    pub fn of_start(found: OnDisk, config: &Config, boot: Boot, log: &LogView, batches: u64) -> Self {
         let owner = Owner { cluster: config.cluster, me: config.me };
         let generation = found.record.as_ref().map_or(0, |record| record.generation);
         let is_empty = log.last().index == LogIndex(0);
@@ -95,21 +95,21 @@ impl Record {
             // Settings may have been edited since the members changed, so only those of an unchanged cluster tell its founding.
             let changes = |(_, payload): (_, View<&Payload>)| matches!(payload, View::Ready(Payload::Configuration(_)));
             let has_changed = log.head().index > LogIndex(0) || log.has_lost_members() || log.iter().any(changes);
-            let founding = if has_changed {
-                Founding::Unknown { members: first.clone(), first: first.clone() }
+            let bootstrap = if has_changed {
+                Bootstrap::Unknown { members: first.clone(), first: first.clone() }
             } else {
-                Founding::Proposed(first.clone())
+                Bootstrap::Proposed(first.clone())
             };
-            Self { generation, owner, history, batches, first, founding, refused: None, known: Vec::new() }
+            Self { generation, owner, history, batches, first, bootstrap, refused: None, known: Vec::new() }
         });
-        if matches!(record.founding, Founding::Proposed(_)) {
+        if matches!(record.bootstrap, Bootstrap::Proposed(_)) {
             if is_empty {
                 record.first = config.membership.clone();
             }
-            record.founding = match (is_empty, record.first.contains(config.me.node)) {
-                (true, _) => Founding::Proposed(record.first.clone()),
-                (false, true) => Founding::Founded(record.first.clone()),
-                (false, false) => Founding::Unknown { members: record.first.clone(), first: record.first.clone() },
+            record.bootstrap = match (is_empty, record.first.contains(config.me.node)) {
+                (true, _) => Bootstrap::Proposed(record.first.clone()),
+                (false, true) => Bootstrap::Bootstrapped(record.first.clone()),
+                (false, false) => Bootstrap::Unknown { members: record.first.clone(), first: record.first.clone() },
             };
         }
         mutant!(config, FirstMembersFromSettings, record.first = config.membership.clone());
@@ -150,7 +150,7 @@ impl Record {
         to.number(self.generation).number(cluster.0).number(me.node.0).number(me.incarnation.0.into());
         self.history.write(&mut to);
         to.number(self.batches).members(&self.first);
-        self.founding.write(&mut to);
+        self.bootstrap.write(&mut to);
         to.number(Objection::number(self.refused));
         to.list(&self.known, |to, Known { node, incarnation, since, folder, start, position, is_renewed }| {
             to.number(node.0).number(incarnation.0.into()).number(since.0.into()).number(*folder);
@@ -180,7 +180,7 @@ impl Record {
             history: History::read(from)?,
             batches: from.number()?,
             first: from.members()?,
-            founding: Founding::read(from)?,
+            bootstrap: Bootstrap::read(from)?,
             refused: Objection::of_number(from.number()?),
             known: from.list(|from| {
                 Some(Known {

@@ -3,21 +3,21 @@
 //! Not here: the steps of the change ([`crate::core::membership`]).
 
 use super::Context;
-use super::meetings::{Contact, Identity};
+use super::handshake::{Contact, Identity};
 use crate::applier::StateMachine;
 use crate::core::Core;
 use crate::core::role::Role;
-use crate::greeting::Founding;
+use crate::greeting::Bootstrap;
 use crate::observation::Observation;
 use crate::types::NodeId;
 
 /// A leader repeats a lost renewal after so many longest election timeouts. An operator may have started the member first.
-const RENEWAL_PATIENCE: u64 = 10;
+const RENEWAL_TIMEOUT: u64 = 10;
 
 impl Identity {
     /// Marks the folders of members that the log renews. The mark outlives the entry, unless the entry is taken back.
     pub(super) fn note_renewals(&mut self, core: &Core) {
-        let first_is_true = matches!(&self.record.founding, Founding::Founded(first) if *first == self.record.first);
+        let first_is_true = matches!(&self.record.bootstrap, Bootstrap::Bootstrapped(first) if *first == self.record.first);
         for known in &mut self.record.known {
             let members = core.membership();
             let is_taken_back = members.contains(known.node) && members.incarnation(known.node) <= known.incarnation;
@@ -31,7 +31,7 @@ impl Identity {
     pub(super) fn lost_renewal<S: StateMachine>(&mut self, context: &mut Context<'_, S>) -> Option<NodeId> {
         let (now, members) = (context.now, context.core.membership());
         let Role::Leader(leader) = context.core.role() else { return None };
-        let patience_ns = context.config.timing.election_timeout_max_ns.saturating_mul(RENEWAL_PATIENCE);
+        let patience_ns = context.config.timing.election_timeout_max_ns.saturating_mul(RENEWAL_TIMEOUT);
         let waits = |contact: &&mut Contact| {
             let is_silent =
                 leader.progress(contact.node).is_some_and(|progress| !progress.heard_at.is_within_ns(patience_ns, now));

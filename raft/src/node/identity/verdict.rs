@@ -1,6 +1,6 @@
 //! Decides whether a greeting comes from the member that it names. Pure functions.
 //!
-//! Not here: whether the two nodes belong to the same cluster at all ([`super::founding`]).
+//! Not here: whether the two nodes belong to the same cluster at all ([`super::bootstrap`]).
 
 use super::record::Known;
 use crate::greeting::{Greeting, History, Objection, Position};

@@ -40,7 +40,7 @@ impl Forecast {
     #[inline]
     pub fn follow(&mut self, snapshot: (LogIndex, u64), log: &LogView) {
         if snapshot != self.snapshot {
-            self.begin_behind(snapshot, log);
+            self.begin_after(snapshot, log);
         }
         let last = log.last().index;
         self.log_bytes = self.log_bytes.saturating_add(bytes_between(log, self.counted, last));
@@ -48,7 +48,7 @@ impl Forecast {
     }
 
     #[cold]
-    fn begin_behind(&mut self, snapshot: (LogIndex, u64), log: &LogView) {
+    fn begin_after(&mut self, snapshot: (LogIndex, u64), log: &LogView) {
         let covered_bytes = self.log_bytes.saturating_sub(bytes_between(log, snapshot.0, self.counted));
         // A leader's snapshot, or one from an earlier boot, covers entries that were never counted.
         if snapshot.0 <= self.counted && covered_bytes > 0 {

@@ -27,7 +27,7 @@ pub(super) struct Reserve {
     /// The next step; `None` if the file is there, or must not be.
     step: Option<Step>,
     exists: bool,
-    is_under_way: bool,
+    is_in_flight: bool,
     room: Room,
     /// True if the node has a snapshot, or will take one by itself.
     takes_snapshots: bool,
@@ -66,7 +66,7 @@ impl Reserve {
             segment_bytes,
             step,
             exists: false,
-            is_under_way: false,
+            is_in_flight: false,
             room,
             takes_snapshots: has_snapshot || will_take,
             forecast: Forecast::NONE,
@@ -142,13 +142,13 @@ impl Reserve {
             Step::Allocate => DiskOp::Allocate { file, len: len.saturating_add(self.segment_bytes) },
             Step::Shorten => DiskOp::Truncate { file, len },
         };
-        (self.exists, self.is_under_way) = (true, true);
+        (self.exists, self.is_in_flight) = (true, true);
         Some(op)
     }
 
     /// Returns whether the operation that ended was one of this file, and forgets it.
-    pub const fn take_under_way(&mut self) -> bool {
-        std::mem::replace(&mut self.is_under_way, false)
+    pub const fn take_in_flight(&mut self) -> bool {
+        std::mem::replace(&mut self.is_in_flight, false)
     }
 
     /// Takes the end of an operation. Returns whether the disk has just turned out to have no room.

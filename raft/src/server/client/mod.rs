@@ -23,7 +23,7 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 
 use self::pulse::{Beat, Pulse};
 use super::connecting::backoff::Backoff;
-use super::connecting::cluster_pin::Bond;
+use super::connecting::cluster_pin::ClusterPin;
 use super::connecting::dialling::{self, Handshake, Trouble};
 use super::env::tasks::lock;
 use super::env::{Env, Task as _};
@@ -141,18 +141,24 @@ impl<E: Env> Client<E> {
     /// Begins to connect. Requests that are made meanwhile wait for the connection.
     #[must_use]
     pub fn new(env: E, options: Options) -> Self {
-        Self::bound(env, options, Bond::with_fixed_options().into())
+        Self::bound(env, options, ClusterPin::with_fixed_options().into())
     }
 
     /// Like [`Self::new`], for one of several connections to a cluster.
     #[inline(never)]
-    pub(super) fn bound(env: E, mut options: Options, bond: Arc<Bond>) -> Self {
+    pub(super) fn bound(env: E, mut options: Options, cluster_pin: Arc<ClusterPin>) -> Self {
         options.requests_max = options.requests_max.clamp(1, Semaphore::MAX_PERMITS);
         let (requests, questions) = mpsc::channel(options.requests_max);
         let places = Semaphore::new(options.requests_max);
         let trouble = Arc::default();
-        let connector =
-            Connector { env: env.clone(), options, bond, questions, trouble: Arc::clone(&trouble), scale: Scale::default() };
+        let connector = Connector {
+            env: env.clone(),
+            options,
+            cluster_pin,
+            questions,
+            trouble: Arc::clone(&trouble),
+            scale: Scale::default(),
+        };
         let task = Mutex::new(env.spawn(connector.stay_connected()));
         Self { env, requests, places, trouble, missed: false.into(), task }
     }
@@ -230,7 +236,7 @@ impl<E: Env> Client<E> {
 struct Connector<E: Env> {
     env: E,
     options: Options,
-    bond: Arc<Bond>,
+    cluster_pin: Arc<ClusterPin>,
     questions: mpsc::Receiver<Question>,
     trouble: Arc<Mutex<Option<Trouble>>>,
     /// The scale of the times in `options`, for the present dial or connection.
@@ -249,12 +255,12 @@ impl<T: super::env::Task> Drop for Reading<T> {
 impl<E: Env> Connector<E> {
     async fn stay_connected(mut self) {
         let (min_ns, max_ns) = self.options.redial_ns;
-        let full_max_ns = if self.bond.has_fixed_options { max_ns } else { max_ns.saturating_mul(FULL_REDIAL_FACTOR) };
+        let full_max_ns = if self.cluster_pin.has_fixed_options { max_ns } else { max_ns.saturating_mul(FULL_REDIAL_FACTOR) };
         let seed = self.env.entropy();
         let [mut backoff, mut full_backoff] = [max_ns, full_max_ns].map(|max_ns| Backoff::new(min_ns, max_ns, seed));
         let mut has_timed_out = false;
         loop {
-            self.rescale(if has_timed_out { self.bond.pace.after_timeout() } else { self.bond.pace.of_attempts() });
+            self.rescale(if has_timed_out { self.cluster_pin.pace.after_timeout() } else { self.cluster_pin.pace.of_attempts() });
             let timeout_at = self.env.now().plus_ns(self.patience_ns());
             let connected = self.connect().await;
             has_timed_out = self.env.now() >= timeout_at;
@@ -264,7 +270,7 @@ impl<E: Env> Connector<E> {
                 Ok((stream, receiver)) => {
                     *lock(&self.trouble) = None;
                     let since = self.env.now();
-                    self.rescale(self.bond.pace.of_attempts());
+                    self.rescale(self.cluster_pin.pace.of_attempts());
                     self.serve(stream, receiver).await;
                     if self.env.now() >= since.plus_ns(max_ns) {
                         backoff.reset();
@@ -280,7 +286,7 @@ impl<E: Env> Connector<E> {
     }
 
     fn rescale(&mut self, scale: Scale) {
-        if !self.bond.has_fixed_options {
+        if !self.cluster_pin.has_fixed_options {
             self.scale = scale;
         }
     }
@@ -293,7 +299,7 @@ impl<E: Env> Connector<E> {
     fn note(&self, trouble: Trouble) {
         let mut known = lock(&self.trouble);
         let kind = |trouble: &Trouble| (std::mem::discriminant(trouble), trouble.denial());
-        if known.as_ref().map(kind) != Some(kind(&trouble)) && !self.bond.is_quiet {
+        if known.as_ref().map(kind) != Some(kind(&trouble)) && !self.cluster_pin.is_quiet {
             tracing::warn!(target: "squall", member = %self.options.node, %trouble, "cannot reach a member");
         }
         *known = Some(trouble);
@@ -317,7 +323,7 @@ impl<E: Env> Connector<E> {
     /// Connects to the member at its own address, or else through an entrance.
     async fn connect(&self) -> Result<(E::Stream, Receiver), Trouble> {
         let mut direct = std::pin::pin!(self.reach(&self.options.address));
-        let Some(entrances) = &self.bond.entrances else { return direct.await };
+        let Some(entrances) = &self.cluster_pin.entrances else { return direct.await };
         let mut entered = std::pin::pin!(self.enter(entrances));
         let later = async {
             self.env.sleep_until(self.env.now().plus_ns(dialling::HEAD_START_MAX_NS)).await;
@@ -356,13 +362,13 @@ impl<E: Env> Connector<E> {
     }
 
     async fn reach(&self, name: &str) -> Result<(E::Stream, Receiver), Trouble> {
-        let (Options { cluster, node, codec, .. }, bond) = (&self.options, &*self.bond);
+        let (Options { cluster, node, codec, .. }, cluster_pin) = (&self.options, &*self.cluster_pin);
         let greet = move |stream| async move {
             let began = self.env.now();
-            let handshake = shake_hands_within(bond, stream, *cluster, *node, *codec).await;
+            let handshake = handshake_within(cluster_pin, stream, *cluster, *node, *codec).await;
             if let Handshake::Right((_, receiver)) = &handshake {
                 let took_ns = self.env.now().0.saturating_sub(began.0);
-                bond.pace.note_handshake(receiver.abilities().told.election_timeout_ns, took_ns);
+                cluster_pin.pace.note_handshake(receiver.abilities().told.election_timeout_ns, took_ns);
             }
             handshake
         };
@@ -475,15 +481,20 @@ impl ServerSigns {
 }
 
 /// Sends a client's handshake for a member, and checks which member answers.
-pub(super) async fn shake_hands<T>(stream: T, cluster: ClusterId, node: NodeId, limits: codec::Limits) -> Handshake<(T, Receiver)>
+pub(super) async fn do_handshake<T>(
+    stream: T,
+    cluster: ClusterId,
+    node: NodeId,
+    limits: codec::Limits,
+) -> Handshake<(T, Receiver)>
 where
     T: AsyncRead + AsyncWrite + Unpin,
 {
-    shake_hands_within(&Bond::of_member(Scale::default()), stream, cluster, node, limits).await
+    handshake_within(&ClusterPin::of_member(Scale::default()), stream, cluster, node, limits).await
 }
 
-async fn shake_hands_within<T>(
-    bond: &Bond,
+async fn handshake_within<T>(
+    cluster_pin: &ClusterPin,
     mut stream: T,
     cluster: ClusterId,
     node: NodeId,
@@ -493,7 +504,11 @@ where
     T: AsyncRead + AsyncWrite + Unpin,
 {
     let mut bytes = BytesMut::new();
-    codec::encode_client_hello(&Hello { cluster, from: None, to: node, boot: BootNumber(0) }, bond.is_privileged, &mut bytes);
+    codec::encode_client_hello(
+        &Hello { cluster, from: None, to: node, boot: BootNumber(0) },
+        cluster_pin.is_privileged,
+        &mut bytes,
+    );
     let said = async {
         stream.write_all(&bytes).await?;
         stream.flush().await
@@ -510,7 +525,7 @@ where
                     break format!("member {} of cluster {}", peer.node, theirs.0);
                 } else if told.is_starting {
                     return Handshake::End;
-                } else if bond.admits(node, boot, told) {
+                } else if cluster_pin.admits(node, boot, told) {
                     return if told.is_full { Handshake::Full } else { Handshake::Right((stream, receiver)) };
                 }
                 break "a node that runs on a copy of the folder".to_owned();

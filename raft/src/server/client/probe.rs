@@ -15,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use super::{Client, Options};
 use crate::node::request::{Reply, Request};
 use crate::scale::Scale;
-use crate::server::connecting::cluster_pin::Bond;
+use crate::server::connecting::cluster_pin::ClusterPin;
 use crate::server::connecting::dialling::{Handshake, Trouble, all};
 use crate::server::connecting::{cluster_pin, dialling};
 use crate::server::env::Env;
@@ -28,14 +28,14 @@ use crate::status::Status;
 use crate::types::{BootNumber, ClusterId, NodeId};
 
 /// Time limit for each step of a question, and for an answer.
-pub(in crate::server) const PATIENCE_NS: u64 = 1_000_000_000;
+pub(in crate::server) const TIMEOUT_NS: u64 = 1_000_000_000;
 
 /// The usual number of further questions to an address that may be a load balancer.
 pub(in crate::server) const SAMPLES: usize = 6;
 
 /// The node at an address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::server) struct Found {
+pub(in crate::server) struct Respondent {
     /// `None` if it waits for a cluster.
     pub cluster: Option<ClusterId>,
     pub node: NodeId,
@@ -137,12 +137,12 @@ pub(in crate::server) async fn probe<E: Env>(
     address: &str,
     invitation: Option<&Invitation>,
     scale: Scale,
-) -> Result<Found, Trouble> {
+) -> Result<Respondent, Trouble> {
     let cluster = invitation.map_or(ClusterId(0), |invitation| invitation.cluster);
     let ours = Abilities { address: invitation.and_then(|at| at.address.clone()), ..Abilities::default() };
     let (card, ..) =
-        dialling::reach(env, address, scale.ns(PATIENCE_NS), |stream| ask(env, stream, cluster, ours.clone())).await?;
-    Ok(Found { cluster: card.cluster, node: card.node })
+        dialling::reach(env, address, scale.ns(TIMEOUT_NS), |stream| ask(env, stream, cluster, ours.clone())).await?;
+    Ok(Respondent { cluster: card.cluster, node: card.node })
 }
 
 /// Asks every address of every name at the same time. Each name has at least one sighting, in the order of the names.
@@ -162,7 +162,7 @@ pub(in crate::server) async fn discover<E: Env>(
 ) -> Vec<Sighting> {
     let (mut scale, mut is_repeated) = (pace.of_attempts(), false);
     loop {
-        let timeout_at = env.now().plus_ns(scale.ns(PATIENCE_NS));
+        let timeout_at = env.now().plus_ns(scale.ns(TIMEOUT_NS));
         let seen = survey(env, names, &Question::for_status(scale, is_privileged)).await;
         for card in seen.iter().flat_map(|seen| &seen.card) {
             pace.note_handshake(card.told.election_timeout_ns, card.took_ns);
@@ -181,7 +181,7 @@ pub(in crate::server) async fn discover<E: Env>(
 }
 
 async fn survey_name<E: Env>(env: &E, name: &str, question: &Question) -> Vec<Sighting> {
-    let addresses = match dialling::look_up(env, name, question.scale.ns(PATIENCE_NS)).await {
+    let addresses = match dialling::look_up(env, name, question.scale.ns(TIMEOUT_NS)).await {
         Ok(addresses) => addresses,
         Err(trouble) => return vec![Sighting { name: name.to_owned(), address: name.to_owned(), card: Err(trouble) }],
     };
@@ -214,11 +214,11 @@ async fn sample<E: Env>(env: &E, name: &str, address: &str, question: &Question)
 
 /// Asks one address over one connection, because a balancer would pass a second one to another node.
 async fn visit<E: Env>(env: &E, address: &str, question: &Question) -> Result<Card, Trouble> {
-    let patience_ns = question.scale.ns(PATIENCE_NS);
+    let timeout_ns = question.scale.ns(TIMEOUT_NS);
     let ask = |stream| ask(env, stream, question.cluster, Abilities { told: question.told.clone(), ..Abilities::default() });
-    let (mut card, stream, receiver) = dialling::reach_among(env, vec![address.to_owned()], patience_ns, ask).await?;
+    let (mut card, stream, receiver) = dialling::reach_among(env, vec![address.to_owned()], timeout_ns, ask).await?;
     if let Some(cluster) = card.cluster.filter(|_| question.told.takes_any && !card.told.is_starting) {
-        card.status = Some(match dialling::in_time(env, patience_ns.saturating_mul(2), status_over(stream, receiver)).await {
+        card.status = Some(match dialling::in_time(env, timeout_ns.saturating_mul(2), status_over(stream, receiver)).await {
             Ok(Some(status)) => Ok(status),
             Ok(None) if card.told.is_full => Err(Trouble::Full { address: address.to_owned() }.to_string()),
             // A member of 37f09a7 serves only a client that has named it.
@@ -236,10 +236,10 @@ async fn ask<E: Env>(
     ours: Abilities,
 ) -> Handshake<(Card, E::Stream, Receiver)> {
     let began = env.now();
-    if let Err(error) = say(&mut stream, &Hello { cluster, from: None, to: NodeId(0), boot: BootNumber(0) }, ours).await {
+    if let Err(error) = send(&mut stream, &Hello { cluster, from: None, to: NodeId(0), boot: BootNumber(0) }, ours).await {
         return Handshake::failed(&error);
     }
-    match hear(&mut stream).await {
+    match receive(&mut stream).await {
         Handshake::Right((Hello { cluster, from: Some(peer), boot, .. }, receiver)) => {
             let (cluster, told) = ((boot != BootNumber(0)).then_some(cluster), receiver.abilities().told.clone());
             let took_ns = env.now().0.saturating_sub(began.0);
@@ -268,9 +268,9 @@ async fn status_over(mut stream: impl AsyncRead + AsyncWrite + Unpin, mut receiv
 
 /// Asks a member for its status over a connection of its own. A member of an older release hangs up at this request.
 async fn status_at<E: Env>(env: &E, cluster: ClusterId, node: NodeId, address: &str, scale: Scale) -> Result<Status, String> {
-    let bond = Arc::new(Bond::new(Pace::known(scale), false).through(vec![address.to_owned()]));
-    let client = Client::bound(env.clone(), Options::new(cluster, node, address), bond);
-    match client.ask(Request::Status, scale.ns(2 * PATIENCE_NS)).await {
+    let cluster_pin = Arc::new(ClusterPin::new(Pace::known(scale), false).through(vec![address.to_owned()]));
+    let client = Client::bound(env.clone(), Options::new(cluster, node, address), cluster_pin);
+    match client.ask(Request::Status, scale.ns(2 * TIMEOUT_NS)).await {
         Ok(Reply::Status(status)) => Ok(*status),
         Ok(Reply::Refused(refused)) => Err(format!("{address}: {refused}")),
         _ => Err(client.trouble().map_or_else(
@@ -324,7 +324,7 @@ pub(in crate::server) fn best<'a>(answers: &[(&'a str, &'a Status)]) -> Option<(
         .max_by_key(|(_, status)| (cluster_pin::is_working(status), status.leader.is_some(), status.commit_index))
 }
 
-pub(in crate::server) async fn say(stream: &mut (impl AsyncWrite + Unpin), hello: &Hello, ours: Abilities) -> io::Result<()> {
+pub(in crate::server) async fn send(stream: &mut (impl AsyncWrite + Unpin), hello: &Hello, ours: Abilities) -> io::Result<()> {
     let mut bytes = BytesMut::new();
     codec::encode_hello_with(ours, hello, &mut bytes);
     stream.write_all(&bytes).await?;
@@ -332,7 +332,7 @@ pub(in crate::server) async fn say(stream: &mut (impl AsyncWrite + Unpin), hello
 }
 
 /// Reads a handshake. The receiver holds the abilities of its sender.
-pub(in crate::server) async fn hear(stream: &mut (impl AsyncRead + Unpin)) -> Handshake<(Hello, Receiver)> {
+pub(in crate::server) async fn receive(stream: &mut (impl AsyncRead + Unpin)) -> Handshake<(Hello, Receiver)> {
     let mut receiver = Receiver::new(codec::Limits::default());
     loop {
         match receiver.next() {

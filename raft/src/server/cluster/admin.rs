@@ -9,12 +9,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::member::{Attempts, Link, Member};
-use super::retry::{Errand, Verdict};
+use super::retry::{Retry, Verdict};
 use super::{ClusterClient, Failure, Standing};
 use crate::core::handover::HandoverError;
 use crate::membership::{Change, ChangeError, Configuration};
 use crate::node::request::{Refused, Reply, Request};
-use crate::server::client::probe::{Found, Invitation, probe};
+use crate::server::client::probe::{Invitation, Respondent, probe};
 use crate::server::connecting::backoff::Backoff;
 use crate::server::env::Env;
 use crate::server::env::tasks::{Boxed, lock};
@@ -224,21 +224,21 @@ impl<E: Env> ClusterClient<E> {
                 // A repetition would begin one more incarnation.
                 change.only_if.get_or_insert(before);
             }
-            let (mut errand, mut pauses) = (Errand::for_change(), self.pauses());
+            let (mut retry, mut pauses) = (Retry::for_change(), self.pauses());
             loop {
                 let request = || Request::Change(change.clone());
-                let why = match self.shared.ask_on(&mut errand, until, &request, &mut Attempts::new()).await? {
+                let why = match self.shared.ask_on(&mut retry, until, &request, &mut Attempts::new()).await? {
                     Verdict::Done(Reply::Changed { .. }) => return Ok(()),
                     Verdict::Done(Reply::NotChanged(why)) => why,
                     _ => return Err(Failure::Unknown(self.shared.standing())),
                 };
                 if why == ChangeError::Replaced {
-                    errand.doubt();
+                    retry.doubt();
                 }
                 if matches!(why, ChangeError::UnderWay | ChangeError::Replaced) && self.pause(&mut pauses, until).await {
                     continue;
                 }
-                if !errand.is_uncertain() {
+                if !retry.is_uncertain() {
                     return Err(Failure::Change(why));
                 }
                 // An earlier attempt may have done it, and its last step may not be committed yet. The barrier of a second look
@@ -369,10 +369,10 @@ impl<E: Env> ClusterClient<E> {
     #[inline(never)]
     fn pass_barrier(&self, until: LocalTime) -> Boxed<'_, Result<Arc<Member<E>>, Failure>> {
         Box::pin(async move {
-            let (mut errand, barrier) = (Errand::for_barrier(), || self.new_barrier());
+            let (mut retry, barrier) = (Retry::for_barrier(), || self.new_barrier());
             // A barrier has no session, so its success is the answer that its session has expired.
-            while self.shared.ask_on(&mut errand, until, &barrier, &mut Attempts::new()).await? != Verdict::Reopen {}
-            Ok(Arc::clone(&lock(&self.shared.members)[errand.asked]))
+            while self.shared.ask_on(&mut retry, until, &barrier, &mut Attempts::new()).await? != Verdict::Reopen {}
+            Ok(Arc::clone(&lock(&self.shared.members)[retry.asked]))
         })
     }
 
@@ -406,7 +406,7 @@ impl<E: Env> ClusterClient<E> {
 
     /// Returns whether a member is known to have a handle, and so to tell its status.
     fn is_handle(&self, member: &Member<E>) -> bool {
-        matches!(member.link, Link::Local(..)) || self.shared.bond.has_told_address(member.options.node)
+        matches!(member.link, Link::Local(..)) || self.shared.cluster_pin.has_told_address(member.options.node)
     }
 
     /// The members, with every change that was committed before this call.
@@ -465,9 +465,9 @@ impl<E: Env> ClusterClient<E> {
     #[inline(never)]
     fn order<'a>(&'a self, member: &'a Member<E>, request: Request, until: LocalTime) -> Boxed<'a, Result<Reply, Failure>> {
         Box::pin(async move {
-            let patience_ns = until.0.saturating_sub(self.shared.env.now().0);
+            let timeout_ns = until.0.saturating_sub(self.shared.env.now().0);
             let standing = |said: &str| Standing([(member.options.node, said.to_owned())].into());
-            match member.ask(request, patience_ns, &mut Attempts::new()).await {
+            match member.ask(request, timeout_ns, &mut Attempts::new()).await {
                 Ok(Reply::Refused(refused)) => Err(Failure::Refused(refused)),
                 Ok(Reply::Unknown) | Err(crate::server::client::Unanswered::Unknown) => {
                     Err(Failure::Unknown(standing("gave no answer")))
@@ -511,13 +511,13 @@ impl<E: Env> ClusterClient<E> {
                 let question = probe(&self.shared.env, address, Some(&invitation), self.pace().of_attempts());
                 let answer = self.shared.in_time(until, question).await;
                 let found = match answer.map_err(|_| Failure::Address(format!("{address}: found no answer in time")))? {
-                    Ok(Found { cluster: Some(cluster), node }) if cluster == status.cluster => return Ok(node),
-                    Ok(Found { cluster: Some(cluster), .. }) => {
+                    Ok(Respondent { cluster: Some(cluster), node }) if cluster == status.cluster => return Ok(node),
+                    Ok(Respondent { cluster: Some(cluster), .. }) => {
                         let found =
                             format!("{address}: found a member of cluster {cluster}, expected a node that belongs to none yet");
                         return Err(Failure::Address(found));
                     }
-                    Ok(Found { cluster: None, .. }) => {
+                    Ok(Respondent { cluster: None, .. }) => {
                         format!("{address}: the node there has not come to this cluster; see its log")
                     }
                     Err(trouble) if is_invited => trouble.to_string(),

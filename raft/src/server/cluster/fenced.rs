@@ -4,7 +4,7 @@
 //! Not here: the check of the fence (`queues/fence.rs`).
 
 use super::member::{Attempts, Link, Member};
-use super::retry::{Errand, Verdict};
+use super::retry::{Retry, Verdict};
 use super::{BUSY, ClientState, ClusterClient, Failure, Standing};
 use crate::node::request::{Refused, Reply, Request};
 use crate::server::env::Env;
@@ -51,7 +51,7 @@ impl<E: Env> ClientState<E> {
                 // An unused session is no effect, and the next attempt tells the cause.
                 Reply::Unknown if request() == Request::Register => {}
                 Reply::Unknown => return Err(Failure::Unknown(standing("has lost its leadership"))),
-                reply => return Ok(Errand::default().hear(Ok(reply))),
+                reply => return Ok(Retry::default().on_response(Ok(reply))),
             }
             self.env.sleep_until(self.env.now().plus_ns(PAUSE_NS).min(until)).await;
         }

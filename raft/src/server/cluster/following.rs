@@ -12,7 +12,7 @@ use crate::scale::Scale;
 use crate::server::client::probe::{Needed, Question, Sighting};
 use crate::server::client::{Options, probe};
 use crate::server::connecting::cluster_pin;
-use crate::server::connecting::cluster_pin::Bond;
+use crate::server::connecting::cluster_pin::ClusterPin;
 use crate::server::env::Env;
 use crate::server::env::tasks::{Boxed, lock};
 use crate::server::pace::Pace;
@@ -33,7 +33,7 @@ impl<E: Env> ClusterClient<E> {
     /// [`Failure::Address`] if members of two clusters answer, or with the trouble at each address if no member does. [`Self::new`]
     /// connects to members of older releases.
     pub async fn connect(env: E, addresses: impl Addresses) -> Result<Self, Failure> {
-        Self::connect_to(env, addresses.into_list(), Bond::default()).await
+        Self::connect_to(env, addresses.into_list(), ClusterPin::default()).await
     }
 
     /// Like [`Self::connect`], for an operator's tool. It gets one of the few connections that members reserve, so it works while
@@ -42,14 +42,14 @@ impl<E: Env> ClusterClient<E> {
     /// # Errors
     /// As [`Self::connect`].
     pub async fn connect_as_operator(env: E, addresses: impl Addresses) -> Result<Self, Failure> {
-        Self::connect_to(env, addresses.into_list(), Bond::new(Pace::default(), true)).await
+        Self::connect_to(env, addresses.into_list(), ClusterPin::new(Pace::default(), true)).await
     }
 
     #[inline(never)]
-    fn connect_to(env: E, addresses: Vec<String>, bond: Bond) -> Boxed<'static, Result<Self, Failure>> {
+    fn connect_to(env: E, addresses: Vec<String>, cluster_pin: ClusterPin) -> Boxed<'static, Result<Self, Failure>> {
         Box::pin(async move {
-            let seen = probe::discover(&env, &addresses, &bond.pace, bond.is_privileged, Needed::One).await;
-            let client = Self::of_sightings(&env, &seen, bond).map_err(Failure::Address)?;
+            let seen = probe::discover(&env, &addresses, &cluster_pin.pace, cluster_pin.is_privileged, Needed::One).await;
+            let client = Self::of_sightings(&env, &seen, cluster_pin).map_err(Failure::Address)?;
             env.spawn(keep_following(Arc::downgrade(&client.shared), env.clone(), addresses));
             Ok(client)
         })
@@ -69,7 +69,7 @@ impl<E: Env> ClusterClient<E> {
     }
 
     /// A client of the one cluster that has answered.
-    pub(in crate::server) fn of_sightings(env: &E, seen: &[Sighting], bond: Bond) -> Result<Self, String> {
+    pub(in crate::server) fn of_sightings(env: &E, seen: &[Sighting], cluster_pin: ClusterPin) -> Result<Self, String> {
         let answers = probe::answers(seen);
         if let Some(split) = cluster_pin::split(&answers) {
             return Err(format!("{split}; give the addresses of one cluster only"));
@@ -85,14 +85,14 @@ impl<E: Env> ClusterClient<E> {
         let mut entrances =
             Vec::from_iter(seen.iter().filter(|seen| seen.is_detour() && !mutant!(BalancerUnused)).map(|seen| seen.name.clone()));
         entrances.dedup();
-        let bond = Arc::new(bond.through(entrances));
-        status.origin.into_iter().for_each(|origin| _ = bond.origin.set(origin));
+        let cluster_pin = Arc::new(cluster_pin.through(entrances));
+        status.origin.into_iter().for_each(|origin| _ = cluster_pin.origin.set(origin));
         let first = Member::connect(
             env,
             Options::new(status.cluster, status.id, cluster_pin::address_of(status).unwrap_or(reached)),
-            &bond,
+            &cluster_pin,
         );
-        let client = Self::of_members(env.clone(), bond, vec![first], SESSIONS_MAX);
+        let client = Self::of_members(env.clone(), cluster_pin, vec![first], SESSIONS_MAX);
         client.shared.follow(status, Some(reached));
         Ok(client)
     }
@@ -100,12 +100,12 @@ impl<E: Env> ClusterClient<E> {
     /// A client within a member's process. That member's [status](Self::follow) tells it the others.
     pub(in crate::server) fn within_member(env: E, options: Options, scale: Scale, call: Local) -> Self {
         let own = Arc::new(Member { options, link: Link::Local(env.clone(), call) });
-        Self::of_members(env, Bond::of_member(scale).into(), vec![own], SESSIONS_MAX)
+        Self::of_members(env, ClusterPin::of_member(scale).into(), vec![own], SESSIONS_MAX)
     }
 
     /// Takes the members from a status.
     pub(in crate::server) fn follow(&self, status: &Status) {
-        status.origin.into_iter().for_each(|origin| _ = self.shared.bond.origin.set(origin));
+        status.origin.into_iter().for_each(|origin| _ = self.shared.cluster_pin.origin.set(origin));
         self.shared.follow(status, None);
     }
 
@@ -185,7 +185,10 @@ async fn keep_following<E: Env>(client: Weak<ClientState<E>>, env: E, first: Vec
     let (mut lost_before, mut looks_alike) = (Vec::new(), 0_u64);
     for look in 1_u64.. {
         env.sleep_until(env.now().plus_ns(LOOK_NS)).await;
-        let Some((members, bond)) = client.upgrade().map(|client| (client.present(), Arc::clone(&client.bond))) else { return };
+        let Some((members, cluster_pin)) = client.upgrade().map(|client| (client.present(), Arc::clone(&client.cluster_pin)))
+        else {
+            return;
+        };
         let lost = Vec::from_iter(members.iter().filter(|member| member.is_lost()).map(|member| member.options.node));
         let missed = members.iter().filter(|member| member.was_missed() && member.is_lost()).count();
         looks_alike = if lost == lost_before { looks_alike + 1 } else { 1 };
@@ -195,7 +198,7 @@ async fn keep_following<E: Env>(client: Weak<ClientState<E>>, env: E, first: Vec
             continue;
         }
 
-        let question = Question::for_status(bond.pace.of_attempts(), bond.is_privileged);
+        let question = Question::for_status(cluster_pin.pace.of_attempts(), cluster_pin.is_privileged);
         // A node that has replaced a member often has its address.
         let addresses = Vec::from_iter(members.into_iter().map(|member| member.options.address.clone()));
         let names = Vec::from_iter(BTreeSet::from_iter(addresses.into_iter().chain(first.iter().cloned())));
@@ -203,7 +206,7 @@ async fn keep_following<E: Env>(client: Weak<ClientState<E>>, env: E, first: Vec
         let Some(client) = client.upgrade() else { return };
         let ours = Vec::from_iter(seen.iter().filter(|seen| client.is_own(seen)).cloned());
         let has_leader = |seen: &Sighting| seen.status().is_ok_and(|status| status.leader.is_some());
-        client.tip.sees_successor.store(ours.is_empty() && seen.iter().any(has_leader), Ordering::Relaxed);
+        client.last_applied.sees_successor.store(ours.is_empty() && seen.iter().any(has_leader), Ordering::Relaxed);
         if let Some((reached, status)) = probe::best(&probe::answers(&ours)) {
             client.follow(status, Some(reached));
         }
@@ -216,8 +219,8 @@ impl<E: Env> ClientState<E> {
         let members = lock(&self.members);
         let (Ok(card), Ok(status), Some(first)) = (&seen.card, seen.status(), members.first()) else { return false };
         let is_known = |node| members.iter().any(|member| member.options.node == node);
-        cluster_pin::is_kin(first.options.cluster, self.bond.origin.get().copied(), is_known, status)
-            && self.bond.admits(card.node, card.boot, &card.told)
+        cluster_pin::is_kin(first.options.cluster, self.cluster_pin.origin.get().copied(), is_known, status)
+            && self.cluster_pin.admits(card.node, card.boot, &card.told)
     }
 
     /// The members that are not gone.
@@ -252,10 +255,10 @@ impl<E: Env> ClientState<E> {
             }
             Some(known) => {
                 let own = self.own.clone().filter(|own| own.options.node == node);
-                *known = own.unwrap_or_else(|| Member::connect(&self.env, options, &self.bond));
+                *known = own.unwrap_or_else(|| Member::connect(&self.env, options, &self.cluster_pin));
             }
             None => {
-                members.push(Member::connect(&self.env, options, &self.bond));
+                members.push(Member::connect(&self.env, options, &self.cluster_pin));
                 route.add_leader(node, self.env.entropy());
             }
         }

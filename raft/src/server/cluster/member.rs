@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::node::request::{Reply, Request};
 use crate::server::client::{Client, Options, Pending, Unanswered};
-use crate::server::connecting::cluster_pin::Bond;
+use crate::server::connecting::cluster_pin::ClusterPin;
 use crate::server::connecting::dialling::Trouble;
 use crate::server::env::Env;
 use crate::server::env::tasks::Boxed;
@@ -32,8 +32,8 @@ pub(super) enum Link<E: Env> {
 }
 
 impl<E: Env> Member<E> {
-    pub fn connect(env: &E, options: Options, bond: &Arc<Bond>) -> Arc<Self> {
-        Arc::new(Self { link: Link::Remote(Client::bound(env.clone(), options.clone(), Arc::clone(bond))), options })
+    pub fn connect(env: &E, options: Options, cluster_pin: &Arc<ClusterPin>) -> Arc<Self> {
+        Arc::new(Self { link: Link::Remote(Client::bound(env.clone(), options.clone(), Arc::clone(cluster_pin))), options })
     }
 
     pub const fn is_gone(&self) -> bool {
@@ -60,22 +60,22 @@ impl<E: Env> Member<E> {
 
     /// Makes one attempt. A query is sent only once over a connection: a member answers each one, and copies would only queue behind
     /// it. Other requests are sent again, because their way through the log may lose them.
-    pub async fn ask(&self, request: Request, patience_ns: u64, earlier: &mut Attempts) -> Result<Reply, Unanswered> {
+    pub async fn ask(&self, request: Request, timeout_ns: u64, earlier: &mut Attempts) -> Result<Reply, Unanswered> {
         let is_query = matches!(
             request,
             Request::Query { .. } | Request::LeaseQuery { .. } | Request::FollowerQuery { .. } | Request::LocalQuery { .. }
         );
         match &self.link {
             Link::Remote(client) if is_query => {
-                client.ask_or_wait(request, patience_ns, earlier.entry(self.options.node).or_default()).await
+                client.ask_or_wait(request, timeout_ns, earlier.entry(self.options.node).or_default()).await
             }
-            Link::Remote(client) => client.ask(request, patience_ns).await,
+            Link::Remote(client) => client.ask(request, timeout_ns).await,
             Link::Local(env, call) => {
                 let reply = call(request, None).ok_or(Unanswered::NeverSent)?;
                 tokio::select! {
                     biased;
                     reply = reply => Ok(reply),
-                    () = env.sleep_until(env.now().plus_ns(patience_ns)) => Err(Unanswered::Unknown),
+                    () = env.sleep_until(env.now().plus_ns(timeout_ns)) => Err(Unanswered::Unknown),
                 }
             }
             Link::Gone => Err(Unanswered::NeverSent),

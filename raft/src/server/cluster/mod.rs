@@ -46,7 +46,7 @@
 //! The future of a command or query may be dropped at any time. A command that was given up, by a drop or at its
 //! deadline, may still take effect. If commands are sent one after the other, it does so before the next one or never.
 //!
-//! Not here: connections ([`super::client`]). Read next: `route` for the choice of a member, `errand` for the meaning of
+//! Not here: connections ([`super::client`]). Read next: `route` for the choice of a member, `retry` for the meaning of
 //! answers, `window` for the numbers of commands.
 
 mod admin;
@@ -81,13 +81,13 @@ pub use self::admin::{Campaign, Snapshot, Who};
 pub use self::following::Addresses;
 use self::member::{Attempts, Link, Member};
 pub use self::reading::Reading;
-use self::retry::{Errand, Verdict};
+use self::retry::{Retry, Verdict};
 use self::route::{Next, Route};
-use self::wait_applied::Tip;
+use self::wait_applied::LastApplied;
 use self::window::{NoNumber, Number, Window};
 use super::Halted;
 use super::client::Options;
-use super::connecting::cluster_pin::Bond;
+use super::connecting::cluster_pin::ClusterPin;
 use super::connecting::dialling::Trouble;
 use super::env::Env;
 use super::env::tasks::{Boxed, lock};
@@ -106,7 +106,7 @@ const COMMANDS_MAX: usize = 64;
 const SESSIONS_MAX: usize = 8;
 
 /// Time limit for a request, unless [`ClusterClient::within`] sets another one.
-const PATIENCE_NS: u64 = 10_000_000_000;
+const TIMEOUT_NS: u64 = 10_000_000_000;
 
 /// The [`Standing`] of a leader without room for a request.
 const BUSY: &str = "refuses (Busy)";
@@ -194,7 +194,7 @@ impl fmt::Display for Standing {
 pub struct ClusterClient<E: Env> {
     shared: Arc<ClientState<E>>,
     /// `None` for the default.
-    patience: Option<Duration>,
+    timeout: Option<Duration>,
     reading: Reading,
     fence: Option<Fence>,
 }
@@ -207,7 +207,7 @@ impl<E: Env> Clone for ClusterClient<E> {
 
 struct ClientState<E: Env> {
     env: E,
-    bond: Arc<Bond>,
+    cluster_pin: Arc<ClusterPin>,
     /// In the order of the route. They are only added to. This lock is taken after that of the route.
     members: Mutex<Vec<Arc<Member<E>>>>,
     /// The member in this process. It stays here while the route lacks it, as during its join.
@@ -218,7 +218,7 @@ struct ClientState<E: Env> {
     sessions: Vec<Session>,
     /// The number of queries that went to one member after the other.
     turn: AtomicUsize,
-    tip: Tip,
+    last_applied: LastApplied,
     name_tag: OnceLock<[u8; 4]>,
 }
 
@@ -238,38 +238,38 @@ impl<E: Env> ClusterClient<E> {
     #[must_use]
     pub fn new(env: E, cluster: ClusterId, addresses: &BTreeMap<NodeId, String>) -> Self {
         let connections = addresses.iter().map(|(node, address)| Options::new(cluster, *node, address.as_str()));
-        Self::bound(env, Bond::default(), connections.collect())
+        Self::bound(env, ClusterPin::default(), connections.collect())
     }
 
     /// Like [`Self::new`], with options for each connection.
     #[must_use]
     pub fn with_connections(env: E, connections: impl IntoIterator<Item = Options>) -> Self {
-        Self::bound(env, Bond::with_fixed_options(), connections.into_iter().collect())
+        Self::bound(env, ClusterPin::with_fixed_options(), connections.into_iter().collect())
     }
 
     /// A client of one member, with a connection of its own. It has this client's pace, and its right to a reserved place.
     #[doc(hidden)]
     #[must_use]
     pub fn of_one(&self, node: NodeId, address: &str) -> Self {
-        let bond = Bond::new(Pace::known(self.pace().of_limits()), self.shared.bond.is_privileged);
-        Self::bound(self.env().clone(), bond, vec![Options::new(self.cluster(), node, address)])
+        let cluster_pin = ClusterPin::new(Pace::known(self.pace().of_limits()), self.shared.cluster_pin.is_privileged);
+        Self::bound(self.env().clone(), cluster_pin, vec![Options::new(self.cluster(), node, address)])
     }
 
     /// Lets the default times of code on top of this client grow as its own do.
     #[doc(hidden)]
     #[must_use]
     pub fn pace(&self) -> &Pace {
-        &self.shared.bond.pace
+        &self.shared.cluster_pin.pace
     }
 
-    fn bound(env: E, bond: Bond, connections: Vec<Options>) -> Self {
-        let bond = Arc::new(bond);
-        let members = connections.into_iter().map(|options| Member::connect(&env, options, &bond)).collect();
-        Self::of_members(env, bond, members, 1)
+    fn bound(env: E, cluster_pin: ClusterPin, connections: Vec<Options>) -> Self {
+        let cluster_pin = Arc::new(cluster_pin);
+        let members = connections.into_iter().map(|options| Member::connect(&env, options, &cluster_pin)).collect();
+        Self::of_members(env, cluster_pin, members, 1)
     }
 
     #[inline(never)]
-    fn of_members(env: E, bond: Arc<Bond>, members: Vec<Arc<Member<E>>>, sessions: usize) -> Self {
+    fn of_members(env: E, cluster_pin: Arc<ClusterPin>, members: Vec<Arc<Member<E>>>, sessions: usize) -> Self {
         let session = |_| Session {
             window: Mutex::default(),
             ended: Notify::new(),
@@ -279,17 +279,17 @@ impl<E: Env> ClusterClient<E> {
         let route = Route::new(members.iter().map(|member| member.options.node), || env.entropy());
         let shared = ClientState {
             env,
-            bond,
+            cluster_pin,
             own: members.iter().find(|member| matches!(member.link, Link::Local(..))).cloned(),
             members: Mutex::new(members),
             route: Mutex::new(route),
             rerouted: Notify::new(),
             sessions: (0..sessions).map(session).collect(),
             turn: AtomicUsize::new(0),
-            tip: Tip::default(),
+            last_applied: LastApplied::default(),
             name_tag: OnceLock::new(),
         };
-        Self { shared: Arc::new(shared), patience: None, reading: Reading::default(), fence: None }
+        Self { shared: Arc::new(shared), timeout: None, reading: Reading::default(), fence: None }
     }
 
     /// The first bytes of typed commands, if the cluster knows their state machine by a former name.
@@ -300,8 +300,8 @@ impl<E: Env> ClusterClient<E> {
     /// The same client with another time limit. Each request has an answer or fails within this time. Default 10 s, or ten
     /// longest election timeouts if that is more.
     #[must_use]
-    pub fn within(&self, patience: Duration) -> Self {
-        Self { patience: Some(patience), ..self.clone() }
+    pub fn within(&self, timeout: Duration) -> Self {
+        Self { timeout: Some(timeout), ..self.clone() }
     }
 
     /// Has a command carried out once, and returns the state machine's answer.
@@ -426,9 +426,9 @@ impl<E: Env> ClusterClient<E> {
 
     /// The default deadline moves if a new client learns the election timeout during a call.
     fn deadline_since(&self, began: LocalTime) -> LocalTime {
-        began.plus_ns(match self.patience {
-            Some(patience) => u64::try_from(patience.as_nanos()).unwrap_or(u64::MAX),
-            None => self.pace().of_limits().ns(PATIENCE_NS),
+        began.plus_ns(match self.timeout {
+            Some(timeout) => u64::try_from(timeout.as_nanos()).unwrap_or(u64::MAX),
+            None => self.pace().of_limits().ns(TIMEOUT_NS),
         })
     }
 }
@@ -449,7 +449,7 @@ impl Drop for Held<'_> {
 impl<E: Env> ClientState<E> {
     /// The time limit of a first attempt.
     fn attempt_ns(&self) -> u64 {
-        Errand::default().patience_ns(&self.bond.pace)
+        Retry::default().timeout_ns(&self.cluster_pin.pace)
     }
 
     /// The position of the first session with a free place. While all are full, they take turns.
@@ -506,13 +506,13 @@ impl<E: Env> ClientState<E> {
         request: &(dyn Fn() -> Request + Sync),
         earlier: &mut Attempts,
     ) -> Result<Verdict, Failure> {
-        self.ask_on(&mut Errand::default(), until, request, earlier).await
+        self.ask_on(&mut Retry::default(), until, request, earlier).await
     }
 
     /// Like [`Self::ask`], with the memory of earlier attempts.
     async fn ask_on(
         &self,
-        errand: &mut Errand,
+        retry: &mut Retry,
         until: LocalTime,
         request: &(dyn Fn() -> Request + Sync),
         earlier: &mut Attempts,
@@ -522,7 +522,7 @@ impl<E: Env> ClientState<E> {
             let now = self.env.now();
             if now >= until {
                 let standing = self.standing();
-                let is_unknown = errand.is_uncertain() && !mutant!(TimeoutMeansNoEffect);
+                let is_unknown = retry.is_uncertain() && !mutant!(TimeoutMeansNoEffect);
                 return Err(if is_unknown { Failure::Unknown(standing) } else { Failure::OutOfTime(standing) });
             }
             let next = lock(&self.route).next(now);
@@ -530,7 +530,7 @@ impl<E: Env> ClientState<E> {
                 Next::Ask(at) => at,
                 Next::Wait(_) if self.is_nobody_there() => {
                     let standing = self.standing();
-                    return Err(if errand.is_uncertain() { Failure::Unknown(standing) } else { Failure::NoMember(standing) });
+                    return Err(if retry.is_uncertain() { Failure::Unknown(standing) } else { Failure::NoMember(standing) });
                 }
                 Next::Wait(at) => {
                     tokio::select! {
@@ -541,13 +541,13 @@ impl<E: Env> ClientState<E> {
                     continue;
                 }
             };
-            let patience_ns = errand.patience_ns(&self.bond.pace).min(until.0 - now.0);
+            let timeout_ns = retry.timeout_ns(&self.cluster_pin.pace).min(until.0 - now.0);
             let member = Arc::clone(&lock(&self.members)[at]);
-            errand.asked = at;
-            let answer = member.ask(request(), patience_ns, earlier).await;
+            retry.asked = at;
+            let answer = member.ask(request(), timeout_ns, earlier).await;
             let answered_at = self.env.now();
-            errand.measure(&self.bond.pace, now, answered_at, &answer);
-            if lock(&self.route).hear(at, now, answered_at, &answer) {
+            retry.measure(&self.cluster_pin.pace, now, answered_at, &answer);
+            if lock(&self.route).on_response(at, now, answered_at, &answer) {
                 self.rerouted.notify_waiters();
             }
             if let Ok(Reply::Refused(Refused::NotLeader { leader: Some(leader) })) = answer {
@@ -555,9 +555,9 @@ impl<E: Env> ClientState<E> {
                 Box::pin(self.find(leader, &member, until)).await;
             }
             let is_unknown = matches!(answer, Ok(Reply::Unknown));
-            match errand.hear(answer) {
+            match retry.on_response(answer) {
                 Verdict::Again => {
-                    if let Some(pause_ns) = errand.pause_ns().filter(|_| is_unknown) {
+                    if let Some(pause_ns) = retry.pause_ns().filter(|_| is_unknown) {
                         self.env.sleep_until(self.env.now().plus_ns(pause_ns).min(until)).await;
                     }
                 }
@@ -574,8 +574,8 @@ impl<E: Env> ClientState<E> {
         if is_known() {
             return;
         }
-        let patience_ns = self.attempt_ns().min(until.0.saturating_sub(self.env.now().0));
-        let answer = asked.ask(Request::Members, patience_ns, &mut Attempts::new()).await;
+        let timeout_ns = self.attempt_ns().min(until.0.saturating_sub(self.env.now().0));
+        let answer = asked.ask(Request::Members, timeout_ns, &mut Attempts::new()).await;
         let Ok(Reply::Members { members, .. }) = answer else { return };
         if let Some(address) = members.address(leader).filter(|_| !is_known()) {
             self.know(leader, address);

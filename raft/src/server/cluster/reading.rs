@@ -72,14 +72,14 @@ impl<E: Env> ClusterClient<E> {
     ) -> Boxed<'_, Result<(usize, LogIndex, Bytes), Failure>> {
         Box::pin(async move {
             let (shared, earlier) = (&*self.shared, &mut Attempts::new());
-            let mut patience_ns = shared.attempt_ns();
+            let mut timeout_ns = shared.attempt_ns();
             for asked in 1_usize.. {
                 let turn = first.wrapping_add(asked - 1);
-                match shared.ask_member(turn, patience_ns, until, Request::LocalQuery { query: query.clone() }, earlier).await {
+                match shared.ask_member(turn, timeout_ns, until, Request::LocalQuery { query: query.clone() }, earlier).await {
                     Ok(Reply::Answered { applied, output }) if applied >= index => return Ok((turn, applied, output)),
                     Ok(Reply::Refused(Refused::TooLarge)) => return Err(Failure::Refused(Refused::TooLarge)),
                     // All members may be busy with the same slow command.
-                    Err(Unanswered::Unknown) => patience_ns = patience_ns.saturating_add(patience_ns / 4),
+                    Err(Unanswered::Unknown) => timeout_ns = timeout_ns.saturating_add(timeout_ns / 4),
                     _ => {}
                 }
                 let has_asked_all = asked.is_multiple_of(lock(&shared.members).len());
@@ -110,7 +110,7 @@ impl<E: Env> ClientState<E> {
     pub(super) async fn ask_member(
         &self,
         turn: usize,
-        patience_ns: u64,
+        timeout_ns: u64,
         until: LocalTime,
         request: Request,
         earlier: &mut Attempts,
@@ -123,6 +123,6 @@ impl<E: Env> ClientState<E> {
             }
             turn.checked_rem(able.len()).map(|at| Arc::clone(able[at])).ok_or(Unanswered::NeverSent)?
         };
-        member.ask(request, patience_ns.min(until.0.saturating_sub(self.env.now().0)), earlier).await
+        member.ask(request, timeout_ns.min(until.0.saturating_sub(self.env.now().0)), earlier).await
     }
 }

@@ -12,7 +12,7 @@ use crate::types::LocalTime;
 
 /// The time that the first attempt waits for its answer before another member is asked. Each attempt without an answer
 /// doubles it. Otherwise repeated requests would overload a slow cluster.
-const PATIENCE_NS: u64 = 500_000_000;
+const TIMEOUT_NS: u64 = 500_000_000;
 
 /// An attempt at a membership change waits for at least so many latencies. A change has up to three commits, and a wait for its members.
 const CHANGE_LATENCIES: u64 = 8;
@@ -28,7 +28,7 @@ const PAUSE_NS: u64 = 100_000_000;
 
 /// A request that is sent to one member after the other until it has an answer.
 #[derive(Debug, Default)]
-pub(super) struct Errand {
+pub(super) struct Retry {
     /// True if an attempt had no answer and may have taken effect.
     uncertain: bool,
     /// True if the request has no effect, so that each answer is definite.
@@ -60,7 +60,7 @@ pub(super) enum Verdict {
     Unknown,
 }
 
-impl Errand {
+impl Retry {
     pub(super) fn for_barrier() -> Self {
         Self { is_harmless: true, ..Self::default() }
     }
@@ -70,9 +70,9 @@ impl Errand {
     }
 
     /// The time to wait for the next answer.
-    pub(super) fn patience_ns(&self, pace: &Pace) -> u64 {
+    pub(super) fn timeout_ns(&self, pace: &Pace) -> u64 {
         let least_ns = if self.is_change { CHANGE_LATENCIES * pace.latency_ns() } else { 0 };
-        pace.of_attempts().ns(PATIENCE_NS << self.unanswered.min(DOUBLINGS_MAX)).max(least_ns)
+        pace.of_attempts().ns(TIMEOUT_NS << self.unanswered.min(DOUBLINGS_MAX)).max(least_ns)
     }
 
     /// Measures the latency of a commit. A repetition may share the commit of the first attempt, so it counts from there.
@@ -103,7 +103,7 @@ impl Errand {
     }
 
     /// Evaluates the answer to an attempt.
-    pub(super) fn hear(&mut self, answer: Result<Reply, Unanswered>) -> Verdict {
+    pub(super) fn on_response(&mut self, answer: Result<Reply, Unanswered>) -> Verdict {
         let definite = |verdict| if self.is_uncertain() { Verdict::Unknown } else { verdict };
         match answer {
             Ok(Reply::SessionExpired) => definite(Verdict::Reopen),
@@ -149,12 +149,12 @@ mod tests {
             (Reply::Refused(Refused::NotAllowed), Verdict::Refused(Refused::NotAllowed)),
             (applied(), Verdict::Done(applied())),
         ] {
-            let mut errand = Errand::default();
+            let mut retry = Retry::default();
             for harmless in [Err(Unanswered::NeverSent), Ok(NOT_LEADER), Ok(Reply::Refused(Refused::Busy))] {
-                assert_eq!(errand.hear(harmless), Verdict::Again);
+                assert_eq!(retry.on_response(harmless), Verdict::Again);
             }
-            assert!(!errand.is_uncertain());
-            assert_eq!(errand.hear(Ok(last)), verdict);
+            assert!(!retry.is_uncertain());
+            assert_eq!(retry.on_response(Ok(last)), verdict);
         }
     }
 
@@ -165,48 +165,48 @@ mod tests {
             for last in
                 [Reply::SessionExpired, Reply::Forgotten, Reply::Refused(Refused::TooLarge), Reply::Refused(Refused::NotAllowed)]
             {
-                let mut errand = Errand::default();
-                assert_eq!(errand.hear(lost.clone()), Verdict::Again);
-                assert_eq!(errand.hear(Ok(NOT_LEADER)), Verdict::Again);
-                assert!(errand.is_uncertain());
-                assert_eq!(errand.hear(Ok(last)), Verdict::Unknown);
-                assert_eq!(errand.hear(Ok(applied())), Verdict::Done(applied()));
+                let mut retry = Retry::default();
+                assert_eq!(retry.on_response(lost.clone()), Verdict::Again);
+                assert_eq!(retry.on_response(Ok(NOT_LEADER)), Verdict::Again);
+                assert!(retry.is_uncertain());
+                assert_eq!(retry.on_response(Ok(last)), Verdict::Unknown);
+                assert_eq!(retry.on_response(Ok(applied())), Verdict::Done(applied()));
             }
         }
     }
 
     #[test]
     fn a_late_barrier_succeeds_and_gives_the_next_request_more_time() {
-        let (mut errand, pace) = (Errand::for_barrier(), Pace::default());
+        let (mut retry, pace) = (Retry::for_barrier(), Pace::default());
         let attempts = [(0, 1, Err(Unanswered::Unknown)), (1, 3, Ok(Reply::SessionExpired))];
         let verdicts = attempts.map(|(began, ended, answer)| {
-            errand.measure(&pace, LocalTime(began * PATIENCE_NS), LocalTime(ended * PATIENCE_NS), &answer);
-            errand.hear(answer)
+            retry.measure(&pace, LocalTime(began * TIMEOUT_NS), LocalTime(ended * TIMEOUT_NS), &answer);
+            retry.on_response(answer)
         });
         assert_eq!(verdicts, [Verdict::Again, Verdict::Reopen]);
-        assert_eq!(Errand::default().patience_ns(&pace), 3 * PATIENCE_NS);
+        assert_eq!(Retry::default().timeout_ns(&pace), 3 * TIMEOUT_NS);
     }
 
     #[test]
     fn a_request_whose_outcome_stays_unknown_is_repeated_ever_more_rarely() {
-        let mut errand = Errand::default();
+        let mut retry = Retry::default();
         let pauses = [(); 6].map(|()| {
-            errand.hear(Ok(Reply::Unknown));
-            errand.pause_ns().map_or(0, |pause_ns| pause_ns / PAUSE_NS)
+            retry.on_response(Ok(Reply::Unknown));
+            retry.pause_ns().map_or(0, |pause_ns| pause_ns / PAUSE_NS)
         });
         assert_eq!(pauses, [0, 0, 0, 1, 2, 4]);
     }
 
     #[test]
     fn each_attempt_without_an_answer_is_followed_by_more_patience() {
-        let mut errand = Errand::default();
-        let patience: Vec<u64> = (0..8)
+        let mut retry = Retry::default();
+        let timeout: Vec<u64> = (0..8)
             .map(|_| {
-                let patience_ns = errand.patience_ns(&Pace::default());
-                errand.hear(Err(Unanswered::Unknown));
-                patience_ns / PATIENCE_NS
+                let timeout_ns = retry.timeout_ns(&Pace::default());
+                retry.on_response(Err(Unanswered::Unknown));
+                timeout_ns / TIMEOUT_NS
             })
             .collect();
-        assert_eq!(patience, [1, 2, 4, 8, 16, 32, 32, 32]);
+        assert_eq!(timeout, [1, 2, 4, 8, 16, 32, 32, 32]);
     }
 }

@@ -90,7 +90,13 @@ impl Route {
     }
 
     /// Evaluates the answer of a member. Returns whether waiting requests should check again.
-    pub(super) fn hear(&mut self, at: usize, asked_at: LocalTime, now: LocalTime, answer: &Result<Reply, Unanswered>) -> bool {
+    pub(super) fn on_response(
+        &mut self,
+        at: usize,
+        asked_at: LocalTime,
+        now: LocalTime,
+        answer: &Result<Reply, Unanswered>,
+    ) -> bool {
         if self.leader.is_none() {
             self.searching_until = now;
         }
@@ -103,17 +109,17 @@ impl Route {
                 match reply {
                     // The size of the request and the rights of its sender say nothing about the member.
                     Reply::Refused(Refused::TooLarge | Refused::NotAllowed) => return false,
-                    Reply::Refused(Refused::Unreadable | Refused::NoRoom) => return self.hear_leader(at, now),
-                    Reply::Refused(refused) => self.hear_refusal(at, now, *refused),
+                    Reply::Refused(Refused::Unreadable | Refused::NoRoom) => return self.on_leader_response(at, now),
+                    Reply::Refused(refused) => self.on_refusal(at, now, *refused),
                     Reply::Unknown => self.dismiss(at, now),
-                    _ => return self.hear_leader(at, now),
+                    _ => return self.on_leader_response(at, now),
                 }
             }
         }
         true
     }
 
-    fn hear_leader(&mut self, at: usize, now: LocalTime) -> bool {
+    fn on_leader_response(&mut self, at: usize, now: LocalTime) -> bool {
         if self.leader == Some(at) && self.members[at].refused.is_none() {
             return false;
         }
@@ -126,7 +132,7 @@ impl Route {
         true
     }
 
-    fn hear_refusal(&mut self, at: usize, now: LocalTime, refused: Refused) {
+    fn on_refusal(&mut self, at: usize, now: LocalTime, refused: Refused) {
         self.members[at].refused = Some(refused);
         match refused {
             // The member leads, and has too much to do.
@@ -213,7 +219,7 @@ mod tests {
         for ms in 0..10_000 {
             while let Next::Ask(member) = route.next(at(ms)) {
                 asked[member] += 1;
-                route.hear(member, at(ms), at(ms), &answers(member));
+                route.on_response(member, at(ms), at(ms), &answers(member));
                 if route.leader() == Some(route.members[member].id) {
                     break;
                 }
@@ -256,20 +262,20 @@ mod tests {
         assert_eq!(route.next(at(0)), Next::Ask(0));
         assert_eq!(route.next(at(1)), Next::Wait(at(200)));
         assert_eq!(route.next(at(200)), Next::Ask(1));
-        assert!(route.hear(1, at(200), at(201), &answer()));
+        assert!(route.on_response(1, at(200), at(201), &answer()));
         assert_eq!(route.next(at(201)), Next::Ask(1));
         // The late result of the first member changes nothing.
-        route.hear(0, at(0), at(500), &Err(Unanswered::Unknown));
+        route.on_response(0, at(0), at(500), &Err(Unanswered::Unknown));
         assert_eq!(route.next(at(500)), Next::Ask(1));
     }
 
     #[test]
     fn a_leader_is_left_when_it_is_silent_and_not_when_it_is_slow() {
         let mut route = route(3);
-        route.hear(0, at(0), at(1), &answer());
-        assert!(!route.hear(0, at(0), at(500), &Err(Unanswered::Unknown)));
+        route.on_response(0, at(0), at(1), &answer());
+        assert!(!route.on_response(0, at(0), at(500), &Err(Unanswered::Unknown)));
         assert_eq!(route.leader(), Some(NodeId(1)));
-        assert!(route.hear(0, at(2), at(502), &Err(Unanswered::Unknown)));
+        assert!(route.on_response(0, at(2), at(502), &Err(Unanswered::Unknown)));
         assert_eq!(route.leader(), None);
         assert_eq!(route.next(at(502)), Next::Ask(1));
     }
@@ -277,18 +283,18 @@ mod tests {
     #[test]
     fn a_busy_leader_is_waited_for() {
         let mut route = route(3);
-        route.hear(0, at(0), at(1), &answer());
-        route.hear(0, at(1), at(2), &Ok(Reply::Refused(Refused::Busy)));
+        route.on_response(0, at(0), at(1), &answer());
+        route.on_response(0, at(1), at(2), &Ok(Reply::Refused(Refused::Busy)));
         let Next::Wait(until) = route.next(at(2)) else { panic!("expected a rest") };
         assert_eq!(route.next(until), Next::Ask(0));
-        assert!(route.hear(0, until, until, &answer()), "others wait for it");
+        assert!(route.on_response(0, until, until, &answer()), "others wait for it");
     }
 
     #[test]
     fn a_leader_is_not_left_for_a_request_without_the_right() {
         let mut route = route(3);
-        route.hear(0, at(0), at(1), &answer());
-        assert!(!route.hear(0, at(1), at(2), &Ok(Reply::Refused(Refused::NotAllowed))));
+        route.on_response(0, at(0), at(1), &answer());
+        assert!(!route.on_response(0, at(1), at(2), &Ok(Reply::Refused(Refused::NotAllowed))));
         assert_eq!(route.next(at(2)), Next::Ask(0));
     }
 

@@ -19,7 +19,7 @@ use crate::types::{LocalTime, LogIndex};
 
 /// The last entry that any member is known to have applied.
 #[derive(Default)]
-pub(super) struct Tip {
+pub(super) struct LastApplied {
     applied: Progress,
     /// The turn of the member that is asked.
     turn: AtomicUsize,
@@ -32,7 +32,7 @@ pub(super) struct Tip {
 }
 
 /// A caller counts as waiting as long as this value lives.
-struct Waiter<'a>(&'a Tip);
+struct Waiter<'a>(&'a LastApplied);
 
 impl Drop for Waiter<'_> {
     fn drop(&mut self) {
@@ -58,34 +58,35 @@ impl<E: Env> ClusterClient<E> {
     pub async fn query_at_least(&self, index: LogIndex, query: impl Into<Bytes>) -> Result<(LogIndex, Bytes), Failure> {
         let until = self.deadline();
         self.wait_applied_until(index, until).await?;
-        let tip = &self.shared.tip;
-        let (turn, applied, output) = self.query_members(tip.turn.load(Ordering::Relaxed), index, query.into(), until).await?;
-        tip.turn.store(turn, Ordering::Relaxed);
-        tip.applied.reach(applied);
+        let last_applied = &self.shared.last_applied;
+        let (turn, applied, output) =
+            self.query_members(last_applied.turn.load(Ordering::Relaxed), index, query.into(), until).await?;
+        last_applied.turn.store(turn, Ordering::Relaxed);
+        last_applied.applied.reach(applied);
         Ok((applied, output))
     }
 
     #[inline(never)]
     fn wait_applied_until(&self, index: LogIndex, until: LocalTime) -> Boxed<'_, Result<LogIndex, Failure>> {
         Box::pin(async move {
-            let (shared, tip) = (&self.shared, &self.shared.tip);
-            if tip.applied.index() < index {
+            let (shared, last_applied) = (&self.shared, &self.shared.last_applied);
+            if last_applied.applied.index() < index {
                 let is_running = {
-                    let (callers, is_running) = &mut *lock(&tip.waiting);
+                    let (callers, is_running) = &mut *lock(&last_applied.waiting);
                     *callers += 1;
                     std::mem::replace(is_running, true)
                 };
-                let _waiter = Waiter(tip);
+                let _waiter = Waiter(last_applied);
                 if !is_running {
-                    shared.env.spawn(Arc::clone(shared).follow_tip());
+                    shared.env.spawn(Arc::clone(shared).follow_last_applied());
                 }
                 tokio::select! {
                     biased;
-                    reached = shared.in_time(until, tip.applied.wait_for(index)) => reached?,
-                    () = tip.deserted.notified() => return Err(Failure::NoMember(shared.standing())),
+                    reached = shared.in_time(until, last_applied.applied.wait_for(index)) => reached?,
+                    () = last_applied.deserted.notified() => return Err(Failure::NoMember(shared.standing())),
                 }
             }
-            Ok(tip.applied.index())
+            Ok(last_applied.applied.index())
         })
     }
 }
@@ -94,25 +95,27 @@ impl<E: Env> ClientState<E> {
     /// Returns whether another cluster has taken the place of this one. A restored one may have fewer members.
     pub(super) fn is_replaced(&self) -> bool {
         self.is_nobody_there()
-            || self.tip.sees_successor.load(Ordering::Relaxed) && self.present().iter().all(|member| member.trouble().is_some())
+            || self.last_applied.sees_successor.load(Ordering::Relaxed)
+                && self.present().iter().all(|member| member.trouble().is_some())
     }
 
-    async fn follow_tip(self: Arc<Self>) {
+    async fn follow_last_applied(self: Arc<Self>) {
         let is_needed = || {
-            let (callers, is_running) = &mut *lock(&self.tip.waiting);
+            let (callers, is_running) = &mut *lock(&self.last_applied.waiting);
             *is_running = *callers > 0;
             *is_running
         };
         while is_needed() {
-            let (index, turn, began) = (self.tip.applied.index().next(), self.tip.turn.load(Ordering::Relaxed), self.env.now());
-            let (request, patience_ns) = (Request::WaitApplied { index }, self.attempt_ns());
-            match self.ask_member(turn, patience_ns, LocalTime(u64::MAX), request, &mut Attempts::new()).await {
-                Ok(Reply::Answered { applied, .. }) if applied >= index => self.tip.applied.reach(applied),
+            let (index, turn, began) =
+                (self.last_applied.applied.index().next(), self.last_applied.turn.load(Ordering::Relaxed), self.env.now());
+            let (request, timeout_ns) = (Request::WaitApplied { index }, self.attempt_ns());
+            match self.ask_member(turn, timeout_ns, LocalTime(u64::MAX), request, &mut Attempts::new()).await {
+                Ok(Reply::Answered { applied, .. }) if applied >= index => self.last_applied.applied.reach(applied),
                 // The member may be cut off from the others.
                 _ => {
-                    self.tip.turn.store(turn.wrapping_add(1), Ordering::Relaxed);
+                    self.last_applied.turn.store(turn.wrapping_add(1), Ordering::Relaxed);
                     if self.is_replaced() {
-                        self.tip.deserted.notify_waiters();
+                        self.last_applied.deserted.notify_waiters();
                     }
                     self.env.sleep_until(began.plus_ns(PAUSE_NS)).await;
                 }

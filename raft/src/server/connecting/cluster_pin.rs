@@ -21,7 +21,7 @@ pub(in crate::server) const DRAWN_DIGITS: u32 = 15;
 
 /// The facts that all connections of one client share.
 #[derive(Debug, Default)]
-pub(in crate::server) struct Bond {
+pub(in crate::server) struct ClusterPin {
     /// The first origin that a member has told.
     pub origin: OnceLock<u64>,
     /// Given addresses that may lead to any member, such as a load balancer. One connection tries them at a time, so that a
@@ -38,7 +38,7 @@ pub(in crate::server) struct Bond {
     met: Mutex<BTreeMap<NodeId, (BootNumber, Option<String>)>>,
 }
 
-impl Bond {
+impl ClusterPin {
     /// For the connections of a member to the others.
     pub fn of_member(scale: Scale) -> Self {
         Self::new(Pace::known(scale), true)
@@ -141,9 +141,9 @@ mod tests {
 
     #[test]
     fn a_client_follows_a_restart_and_a_move_but_no_copy() {
-        let bond = Bond::default();
+        let cluster_pin = ClusterPin::default();
         let admits = |boot, address: &str, origin| {
-            bond.admits(
+            cluster_pin.admits(
                 NodeId(1),
                 BootNumber(boot),
                 &Introduction { address: Some(address.into()), origin, ..Introduction::default() },

@@ -95,7 +95,7 @@ pub(in crate::server) enum Handshake<T> {
 impl<T> Handshake<T> {
     /// The result of a handshake that has ended with this error.
     pub(in crate::server) fn failed(error: &io::Error) -> Self {
-        Denial::behind(error).map_or(Self::End, Self::Denied)
+        Denial::of_error(error).map_or(Self::End, Self::Denied)
     }
 }
 
@@ -128,13 +128,13 @@ pub(in crate::server) async fn reach<E, T, G>(
     env: &E,
     name: &str,
     span_ns: u64,
-    shake_hands: impl Fn(E::Stream) -> G,
+    do_handshake: impl Fn(E::Stream) -> G,
 ) -> Result<T, Trouble>
 where
     E: Env,
     G: Future<Output = Handshake<T>> + Send,
 {
-    reach_among(env, look_up(env, name, span_ns).await?, span_ns, shake_hands).await
+    reach_among(env, look_up(env, name, span_ns).await?, span_ns, do_handshake).await
 }
 
 /// The addresses of a name. There is at least one.
@@ -152,7 +152,7 @@ pub(in crate::server) async fn reach_among<E, T, G>(
     env: &E,
     addresses: Vec<String>,
     span_ns: u64,
-    shake_hands: impl Fn(E::Stream) -> G,
+    do_handshake: impl Fn(E::Stream) -> G,
 ) -> Result<T, Trouble>
 where
     E: Env,
@@ -163,7 +163,7 @@ where
     let mut trouble = Trouble::Name { name: String::new(), error: String::new() };
     while let Some((address, connected)) = race.next().await {
         let found = match connected {
-            Ok(stream) => match in_time(env, span_ns, shake_hands(stream)).await {
+            Ok(stream) => match in_time(env, span_ns, do_handshake(stream)).await {
                 Ok(Handshake::Right(identified)) => return Ok(identified),
                 Ok(Handshake::Wrong(found)) => Trouble::Stranger { address, found },
                 Ok(Handshake::Denied(cause)) => Trouble::Denied { address, cause },
@@ -171,7 +171,7 @@ where
                 Ok(Handshake::End) => Trouble::HungUp { address },
                 Err(_) => Trouble::Silent { address },
             },
-            Err(error) => match Denial::behind(&error) {
+            Err(error) => match Denial::of_error(&error) {
                 Some(cause) => Trouble::Denied { address, cause },
                 None if is_hang_up(&error) => Trouble::HungUp { address },
                 None => Trouble::Connect { address, error: error.to_string() },
@@ -215,12 +215,12 @@ struct Race<'a, E: Env> {
     waiting: std::vec::IntoIter<String>,
     /// The time at which the next address is tried, even if others are under way.
     next_at: LocalTime,
-    under_way: Vec<Dial<'a, E::Stream>>,
+    in_flight: Vec<Dial<'a, E::Stream>>,
 }
 
 impl<'a, E: Env> Race<'a, E> {
     fn new(env: &'a E, addresses: Vec<String>, span_ns: u64) -> Self {
-        Self { env, span_ns, waiting: addresses.into_iter(), next_at: env.now(), under_way: Vec::new() }
+        Self { env, span_ns, waiting: addresses.into_iter(), next_at: env.now(), in_flight: Vec::new() }
     }
 
     /// The next result, with its address; `None` if all addresses have been tried.
@@ -231,15 +231,15 @@ impl<'a, E: Env> Race<'a, E> {
                 && let Some(address) = self.waiting.next()
             {
                 self.next_at = now.plus_ns(HEAD_START_MAX_NS.min(self.span_ns / 4));
-                self.under_way.push(Box::pin(attempt(self.env, address, self.span_ns)));
+                self.in_flight.push(Box::pin(attempt(self.env, address, self.span_ns)));
             }
-            if self.under_way.is_empty() {
+            if self.in_flight.is_empty() {
                 return None;
             }
             let more = self.waiting.len() > 0;
             tokio::select! {
                 biased;
-                ended = first(&mut self.under_way) => {
+                ended = first(&mut self.in_flight) => {
                     // A caller that asks again cannot use this connection, so the next address is tried at once.
                     self.next_at = self.env.now();
                     return Some(ended);

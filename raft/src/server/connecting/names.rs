@@ -9,12 +9,11 @@
 //! Not here: the choice among the addresses ([`crate::server::dialling`]).
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::{Arc, LazyLock, Mutex};
 use std::time::Duration;
+use std::{fmt, io};
 
 use tokio::net::lookup_host;
 use tokio::sync::{Semaphore, watch};
@@ -22,7 +21,7 @@ use tokio::sync::{Semaphore, watch};
 use crate::server::env::tasks::lock;
 
 /// The time to wait for a lookup if an earlier answer is known.
-const PATIENCE: Duration = Duration::from_millis(50);
+const TIMEOUT: Duration = Duration::from_millis(50);
 
 /// The most names whose answers are kept.
 const NAMES_MAX: usize = 1_024;
@@ -61,7 +60,7 @@ struct Known {
     /// The addresses of the last successful lookup.
     addresses: Option<Vec<SocketAddr>>,
     /// The result of the lookup under way, if there is one.
-    under_way: Option<watch::Receiver<Option<LookupResult>>>,
+    in_flight: Option<watch::Receiver<Option<LookupResult>>>,
 }
 
 type LookupResult = Result<Vec<SocketAddr>, Failed>;
@@ -106,33 +105,33 @@ impl Names {
     /// # Errors
     /// If the name cannot be looked up, and no earlier lookup succeeded.
     pub async fn addresses(self: &Arc<Self>, name: &str) -> io::Result<Vec<SocketAddr>> {
-        let (known, mut under_way) = self.look_up(name);
+        let (known, mut in_flight) = self.look_up(name);
         let answer = async {
-            match under_way.wait_for(Option::is_some).await.as_deref() {
+            match in_flight.wait_for(Option::is_some).await.as_deref() {
                 Ok(Some(answer)) => answer.clone(),
                 // The runtime that began the lookup has ended.
                 _ => Err(Failed(io::ErrorKind::Interrupted, "the lookup was given up".to_owned())),
             }
         };
         let Some(known) = known else { return Ok(answer.await?) };
-        Ok(tokio::time::timeout(PATIENCE, answer).await.ok().and_then(Result::ok).unwrap_or(known))
+        Ok(tokio::time::timeout(TIMEOUT, answer).await.ok().and_then(Result::ok).unwrap_or(known))
     }
 
     /// The known addresses, and the lookup under way. A new lookup begins if there is none.
     fn look_up(self: &Arc<Self>, name: &str) -> (Option<Vec<SocketAddr>>, watch::Receiver<Option<LookupResult>>) {
         let mut all = lock(&self.known);
         if all.len() >= NAMES_MAX && !all.contains_key(name) {
-            all.retain(|_, known| known.under_way.is_some());
+            all.retain(|_, known| known.in_flight.is_some());
         }
         let known = all.entry(name.to_owned()).or_default();
         // A lookup removes its entry when it ends. If its runtime ended first, the entry stays and its channel is closed.
-        if let Some(under_way) = known.under_way.as_ref().filter(|under_way| under_way.has_changed().is_ok()) {
-            return (known.addresses.clone(), under_way.clone());
+        if let Some(in_flight) = known.in_flight.as_ref().filter(|in_flight| in_flight.has_changed().is_ok()) {
+            return (known.addresses.clone(), in_flight.clone());
         }
-        let (told, under_way) = watch::channel(None);
-        known.under_way = Some(under_way.clone());
+        let (told, in_flight) = watch::channel(None);
+        known.in_flight = Some(in_flight.clone());
         tokio::spawn(Arc::clone(self).resolve(name.to_owned(), told));
-        (known.addresses.clone(), under_way)
+        (known.addresses.clone(), in_flight)
     }
 
     async fn resolve(self: Arc<Self>, name: String, told: watch::Sender<Option<LookupResult>>) {
@@ -146,7 +145,7 @@ impl Names {
             Err(error) => Err(Failed(error.kind(), error.to_string())),
         };
         if let Some(known) = lock(&self.known).get_mut(&name) {
-            known.under_way = None;
+            known.in_flight = None;
             if let Ok(addresses) = &answer {
                 known.addresses = Some(addresses.clone());
             }

@@ -78,7 +78,7 @@ impl Denial {
     }
 
     /// The denial behind an error of a dial or a read, if there is one.
-    pub(in crate::server) fn behind(error: &io::Error) -> Option<Self> {
+    pub(in crate::server) fn of_error(error: &io::Error) -> Option<Self> {
         let inner = error.get_ref()?;
         #[cfg(feature = "tls")]
         if let Some(error) = inner.downcast_ref() {

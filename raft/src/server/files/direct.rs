@@ -166,11 +166,11 @@ mod tests {
     fn only_refusals_in_a_row_end_the_attempts() {
         let mut direct = Direct::default();
         let (takes_aligned, takes_odd) = (is_supported(0), is_supported(1));
-        for (refusals, goes_on) in
+        for (refusals, continues) in
             [(REFUSALS_MAX - 1, takes_aligned), (REFUSALS_MAX - 1, takes_aligned), (REFUSALS_MAX, takes_odd)]
         {
             (0..refusals).for_each(|_| assert_eq!(write(&mut direct, 1, SHORTEST), takes_odd));
-            assert_eq!(write(&mut direct, 0, SHORTEST), goes_on, "after {refusals} refusals");
+            assert_eq!(write(&mut direct, 0, SHORTEST), continues, "after {refusals} refusals");
         }
     }
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 use crate::server::env::tasks::lock;
 
 /// A start that waits longer reports the folder as locked, because the disk hangs.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The folders of the logs. The list belongs to the process, because the locks do, too.
 static FOLDERS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
@@ -45,5 +45,5 @@ impl Drop for Leaving {
 pub(in crate::server) fn wait_for(folder: &Path) {
     let is_leaving = |folders: &mut Vec<PathBuf>| folders.iter().any(|leaving| leaving == folder);
     // After a timeout, the lock shows whether the folder is free.
-    drop(FREED.wait_timeout_while(lock(&FOLDERS), PATIENCE, is_leaving));
+    drop(FREED.wait_timeout_while(lock(&FOLDERS), TIMEOUT, is_leaving));
 }

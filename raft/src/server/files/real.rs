@@ -299,12 +299,12 @@ pub(super) fn reserve(mut attempt: impl FnMut() -> Result<(), Errno>) -> io::Res
 /// A source that can be read at an offset.
 pub(super) trait ReadAt {
     /// Appends bytes to the vector, at most its spare capacity, and returns their number.
-    fn read_behind(&self, bytes: &mut Vec<u8>, offset: u64) -> io::Result<usize>;
+    fn read_after(&self, bytes: &mut Vec<u8>, offset: u64) -> io::Result<usize>;
 }
 
 impl ReadAt for File {
     /// Reads into memory that was not filled with zeros first.
-    fn read_behind(&self, bytes: &mut Vec<u8>, offset: u64) -> io::Result<usize> {
+    fn read_after(&self, bytes: &mut Vec<u8>, offset: u64) -> io::Result<usize> {
         Ok(rustix::io::pread(self, spare_capacity(bytes), offset)?)
     }
 }
@@ -316,7 +316,7 @@ pub(super) fn read_at_most(file: &impl ReadAt, offset: u64, len: u64) -> io::Res
     bytes.try_reserve_exact(len).map_err(|_| ErrorKind::OutOfMemory)?;
     while bytes.len() < len {
         let at = offset + bytes.len() as u64;
-        match file.read_behind(&mut bytes, at) {
+        match file.read_after(&mut bytes, at) {
             Ok(0) => break,
             Ok(_) => {}
             Err(error) if error.kind() == ErrorKind::Interrupted => {}

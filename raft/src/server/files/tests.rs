@@ -48,7 +48,7 @@ impl FileExt for Stingy {
 }
 
 impl ReadAt for Stingy {
-    fn read_behind(&self, bytes: &mut Vec<u8>, offset: u64) -> io::Result<usize> {
+    fn read_after(&self, bytes: &mut Vec<u8>, offset: u64) -> io::Result<usize> {
         let mut room = vec![0; bytes.capacity() - bytes.len()];
         let count = self.read_at(&mut room, offset)?;
         bytes.extend_from_slice(&room[..count]);

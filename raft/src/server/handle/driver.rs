@@ -104,7 +104,7 @@ pub(super) trait AnyNode: Send + Sync {
     fn call(self: Arc<Self>, request: Request) -> Boxed<'static, Reply>;
     fn request(&self, request: Request, reply_to: ReplyTo);
     fn turns(&self) -> &Semaphore;
-    fn read_beside(&self, read: Read) -> Result<Lent<Option<Value>>, Read>;
+    fn read_in_background(&self, read: Read) -> Result<Lent<Option<Value>>, Read>;
     fn applied(&self) -> Arc<Progress>;
     fn profile(&self) -> &Profile;
     /// Returns whether the disk was read, and the core meets a condition.
@@ -115,7 +115,7 @@ pub(super) trait AnyNode: Send + Sync {
     fn snapshots_under_way(&self) -> Vec<UnderWay>;
     fn needed_files(&self) -> Vec<Needed>;
     fn replace_file(&self, file: &FileName);
-    fn hear_address(&self, member: NodeId, address: &str);
+    fn learn_address(&self, member: NodeId, address: &str);
     fn note_problem(&self, kind: ProblemKind, text: Option<String>);
     /// Shows the tap an observation of the handle's own.
     fn observe(&self, observation: Observation);
@@ -145,8 +145,8 @@ impl<S: StateMachine + Send + 'static, E: Env> AnyNode for SharedNode<S, E> {
         &self.turns
     }
 
-    fn read_beside(&self, read: Read) -> Result<Lent<Option<Value>>, Read> {
-        Self::read_beside(self, read, |machine, read| read(machine))
+    fn read_in_background(&self, read: Read) -> Result<Lent<Option<Value>>, Read> {
+        Self::read_in_background(self, read, |machine, read| read(machine))
     }
 
     fn applied(&self) -> Arc<Progress> {
@@ -178,7 +178,7 @@ impl<S: StateMachine + Send + 'static, E: Env> AnyNode for SharedNode<S, E> {
     }
 
     fn replace_file(&self, file: &FileName) {
-        let _told = self.tell_of_panic();
+        let _told = self.report_panic();
         let (state, now) = (&mut *self.state(), self.env.now());
         if state.halted.is_none() {
             state.node.replace_file(now, file, &mut state.effects);
@@ -186,8 +186,8 @@ impl<S: StateMachine + Send + 'static, E: Env> AnyNode for SharedNode<S, E> {
         }
     }
 
-    fn hear_address(&self, member: NodeId, address: &str) {
-        Self::hear_address(self, member, address);
+    fn learn_address(&self, member: NodeId, address: &str) {
+        Self::learn_address(self, member, address);
     }
 
     fn note_problem(&self, kind: ProblemKind, text: Option<String>) {

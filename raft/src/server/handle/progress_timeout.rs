@@ -15,14 +15,14 @@ pub(super) fn is_at_work(status: &Status) -> bool {
 
 /// The limit of one wait. `T` holds the figures that show its progress.
 #[derive(Debug)]
-pub(super) struct Patience<T> {
+pub(super) struct ProgressTimeout<T> {
     limit_ns: u64,
     reached: Option<T>,
     reached_at: LocalTime,
     worked_at: LocalTime,
 }
 
-impl<T: PartialEq> Patience<T> {
+impl<T: PartialEq> ProgressTimeout<T> {
     pub const fn new(now: LocalTime, limit_ns: u64) -> Self {
         Self { limit_ns, reached: None, reached_at: now, worked_at: now }
     }
@@ -51,16 +51,16 @@ mod tests {
 
     #[test]
     fn new_figures_always_renew_the_limit_and_work_does_for_a_while() {
-        let mut patience = Patience::new(LocalTime(0), 10);
-        patience.reach(LocalTime(5), 'a');
-        patience.reach(LocalTime(9), 'a');
-        assert_eq!(patience.left_ns(LocalTime(9)), 6);
-        patience.work(LocalTime(20));
-        assert_eq!(patience.left_ns(LocalTime(20)), 10);
+        let mut timeout = ProgressTimeout::new(LocalTime(0), 10);
+        timeout.reach(LocalTime(5), 'a');
+        timeout.reach(LocalTime(9), 'a');
+        assert_eq!(timeout.left_ns(LocalTime(9)), 6);
+        timeout.work(LocalTime(20));
+        assert_eq!(timeout.left_ns(LocalTime(20)), 10);
         let late = LocalTime(2 * WORK_NS);
-        patience.work(late);
-        assert_eq!(patience.left_ns(late), 0);
-        patience.reach(late, 'b');
-        assert_eq!(patience.left_ns(late), 10);
+        timeout.work(late);
+        assert_eq!(timeout.left_ns(late), 0);
+        timeout.reach(late, 'b');
+        assert_eq!(timeout.left_ns(late), 10);
     }
 }

@@ -64,7 +64,7 @@ pub(super) struct Content {
 
 impl Record {
     /// The record of a member that is alone in its cluster.
-    pub fn of_founder(cluster: ClusterId, node: NodeId, machine: String) -> Self {
+    pub fn of_bootstrapper(cluster: ClusterId, node: NodeId, machine: String) -> Self {
         let first = Configuration::of_voters([node]).expect("one voter");
         Self {
             cluster,
@@ -79,7 +79,7 @@ impl Record {
     }
 
     /// Returns whether the cluster has begun with this member alone.
-    pub fn is_founder(&self) -> bool {
+    pub fn is_bootstrapper(&self) -> bool {
         self.first.members() == [self.me.node]
     }
 

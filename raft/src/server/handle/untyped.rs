@@ -88,12 +88,12 @@ pub(super) struct Inner<E: Env> {
 /// Ends the member when the last handle is dropped.
 pub(super) struct Owner<E: Env> {
     pub inner: Arc<Inner<E>>,
-    pub upkeep: E::Task,
+    pub maintenance: E::Task,
 }
 
 impl<E: Env> Drop for Owner<E> {
     fn drop(&mut self) {
-        self.upkeep.abort();
+        self.maintenance.abort();
         drop(self.inner.take_server(Failure::Stopped));
         self.inner.hub.end(Failure::Stopped);
         self.inner.client.close();
@@ -174,8 +174,8 @@ impl<E: Env> Inner<E> {
         self.running().is_ok_and(|shared| shared.has_address_in_log(&self.address))
     }
 
-    pub fn hear_address(&self, member: NodeId, address: &str) {
-        self.shared.upgrade().iter().for_each(|shared| shared.hear_address(member, address));
+    pub fn learn_address(&self, member: NodeId, address: &str) {
+        self.shared.upgrade().iter().for_each(|shared| shared.learn_address(member, address));
     }
 
     pub fn pause(&self, span_ns: u64) -> impl Future<Output = ()> + use<E> {

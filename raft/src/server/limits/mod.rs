@@ -107,7 +107,7 @@ impl Limits {
     /// The defaults for an engine with these timings.
     #[must_use]
     pub fn for_config(config: &Config) -> Self {
-        let patience_ns = config.timing.election_timeout_max_ns;
+        let timeout_ns = config.timing.election_timeout_max_ns;
         Self {
             codec: codec::Limits::default(),
             kinds: codec::KINDS,
@@ -123,13 +123,13 @@ impl Limits {
             batch_bytes_max: 1 << 20,
             session_idle_ns: 60_000 * MS,
             disk_ops_max: 256,
-            handshake_ns: patience_ns,
-            keepalive_ns: patience_ns / 2,
-            idle_ns: patience_ns.saturating_mul(2),
-            write_ns: patience_ns,
+            handshake_ns: timeout_ns,
+            keepalive_ns: timeout_ns / 2,
+            idle_ns: timeout_ns.saturating_mul(2),
+            write_ns: timeout_ns,
             write_ns_per_kib: MS,
             redial_min_ns: 10 * MS,
-            redial_max_ns: patience_ns.max(10 * MS),
+            redial_max_ns: timeout_ns.max(10 * MS),
             breaker_failures: NonZeroU32::MIN.saturating_add(2),
             drain_ns: Scale::of(&config.timing).ns(2_000 * MS),
         }

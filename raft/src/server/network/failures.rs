@@ -37,7 +37,7 @@ impl Failures {
         if matches!(error.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe) {
             return;
         }
-        let denial = Denial::behind(error);
+        let denial = Denial::of_error(error);
         let Some(left_out) = self.count((denial, error.kind()), now) else { return };
         let (node, remote) = (node.0, remote.unwrap_or("an unknown address"));
         // The error of TLS has details, such as the time at which a certificate expired.

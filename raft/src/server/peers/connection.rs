@@ -50,7 +50,7 @@ where
     let Identified { stream, receiver, .. } = identified;
     let kinds = receiver.abilities().kinds.min(link.shared.limits.kinds);
     link.shared.meet(link.peer, kinds);
-    receiver.abilities().address.iter().for_each(|address| link.shared.hear_address(link.peer, address));
+    receiver.abilities().address.iter().for_each(|address| link.shared.learn_address(link.peer, address));
     let (read_half, write_half) = tokio::io::split(stream);
     let read_side = Arc::new(ReadSide { heard_ns: AtomicU64::new(link.shared.env.now().0), deaf: AtomicBool::new(false) });
     let reader = StreamReader {
@@ -119,7 +119,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Writer<'_, S, E> {
         let deaf = now >= heard.plus_ns(self.shared.limits.idle_ns);
         if deaf {
             add(&self.shared.counters.idle_closed, 1);
-            self.shared.tell_of_silence(now, self.peer, now.0.saturating_sub(heard.0));
+            self.shared.report_silence(now, self.peer, now.0.saturating_sub(heard.0));
         }
         deaf
     }
@@ -207,7 +207,7 @@ impl<S: StateMachine + Send + 'static, E: Env> StreamReader<S, E> {
         let (env, limits) = (&self.shared.env, &self.shared.limits);
         // A frame with a wrong length swallows all that follows. So an incomplete frame is a sign of life only for as long as its
         // sender may write it.
-        let patience_ns = limits.write_deadline_ns(limits.codec.frame_bytes_max as usize).saturating_add(limits.idle_ns);
+        let timeout_ns = limits.write_deadline_ns(limits.codec.frame_bytes_max as usize).saturating_add(limits.idle_ns);
         let mut incomplete_since: Option<LocalTime> = None;
         while let Some(frames) = self.take_all(&mut receiver) {
             if frames > 0 || receiver.buffer().is_empty() {
@@ -222,7 +222,7 @@ impl<S: StateMachine + Send + 'static, E: Env> StreamReader<S, E> {
                 }
             }
             let now = env.now();
-            if now < incomplete_since.get_or_insert(now).plus_ns(patience_ns) {
+            if now < incomplete_since.get_or_insert(now).plus_ns(timeout_ns) {
                 self.read_side.heard_ns.store(now.0, Ordering::Release);
             }
         }

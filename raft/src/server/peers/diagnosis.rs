@@ -19,7 +19,7 @@ use crate::server::shared_node::report::Span;
 use crate::types::{ClusterId, LocalTime, NodeId};
 
 /// Time limit for each step of a member's answer.
-const PATIENCE_NS: u64 = 10_000_000_000;
+const TIMEOUT_NS: u64 = 10_000_000_000;
 
 /// The settings that the diagnosis needs.
 #[derive(Clone, Copy)]
@@ -73,7 +73,7 @@ impl Diagnosis {
         let (env, codec) = (&shared.env, shared.limits.codec);
         let greet = |stream| async move {
             let LocalTime(asked_ns) = env.now();
-            match client::shake_hands(stream, self.cluster, node, codec).await {
+            match client::do_handshake(stream, self.cluster, node, codec).await {
                 Handshake::Right(_) => Handshake::Right(env.now().0.saturating_sub(asked_ns)),
                 Handshake::Wrong(found) => Handshake::Wrong(found),
                 Handshake::Denied(cause) => Handshake::Denied(cause),
@@ -81,7 +81,7 @@ impl Diagnosis {
                 Handshake::End => Handshake::End,
             }
         };
-        dialling::reach(env, address, PATIENCE_NS, greet).await
+        dialling::reach(env, address, TIMEOUT_NS, greet).await
     }
 }
 

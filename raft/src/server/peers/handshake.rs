@@ -48,9 +48,9 @@ where
     if shared.env.role(&stream) != Role::Member {
         return Err(Denial::Theirs(Flaw::WrongRole).into());
     }
-    say(&mut stream, To::Member(ours.to), ours, shared).await?;
+    send(&mut stream, To::Member(ours.to), ours, shared).await?;
     let mut receiver = Receiver::new(shared.limits.codec);
-    let hello = hear(&mut stream, &mut receiver, shared).await?;
+    let hello = receive(&mut stream, &mut receiver, shared).await?;
     let meant = hello.cluster == ours.cluster && hello.from.is_some_and(|peer| peer.node == ours.to);
     let is_apart = cluster_pin::differ(shared.profile.origin, receiver.abilities().told.origin);
     if !meant || is_apart || ours.from.map(|me| me.node) != Some(hello.to) {
@@ -60,14 +60,14 @@ where
     Ok(Identified { stream, receiver, hello, ours: true })
 }
 
-/// Receives the handshake of the other side. The caller decides whether to answer it with [`say`].
+/// Receives the handshake of the other side. The caller decides whether to answer it with [`send`].
 pub(in crate::server) async fn accepted<S, E>(mut stream: E::Stream, shared: &SharedNode<S, E>) -> io::Result<Identified<E>>
 where
     S: StateMachine + Send + 'static,
     E: Env,
 {
     let mut receiver = Receiver::new(shared.limits.codec);
-    let hello = hear(&mut stream, &mut receiver, shared).await?;
+    let hello = receive(&mut stream, &mut receiver, shared).await?;
     Ok(Identified { stream, receiver, hello, ours: false })
 }
 
@@ -79,7 +79,7 @@ pub(in crate::server) enum To {
 }
 
 /// Sends our handshake. Clients are told that their pings are answered.
-pub(in crate::server) async fn say<S, E>(
+pub(in crate::server) async fn send<S, E>(
     stream: &mut E::Stream,
     to: To,
     ours: &Hello,
@@ -109,7 +109,7 @@ where
     stream.flush().await
 }
 
-async fn hear<S, E>(stream: &mut E::Stream, receiver: &mut Receiver, shared: &SharedNode<S, E>) -> io::Result<Hello>
+async fn receive<S, E>(stream: &mut E::Stream, receiver: &mut Receiver, shared: &SharedNode<S, E>) -> io::Result<Hello>
 where
     S: StateMachine + Send + 'static,
     E: Env,

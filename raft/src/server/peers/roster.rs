@@ -133,7 +133,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Roster<S, E> {
         let shared = Arc::clone(&self.shared);
         self.tasks.spawn(async move {
             if let Err(trouble) = diagnosis.round_trip_ns(&shared, id, &address).await {
-                report::tell_of_wrong_address((shared.me, id), &address, &trouble);
+                report::log_wrong_address((shared.me, id), &address, &trouble);
             }
         });
     }

@@ -50,7 +50,7 @@ pub(in crate::server) enum ReplyTo {
 
 impl ReplyTo {
     /// Sends the reply to a request.
-    pub(in crate::server) fn tell(self, reply: Reply, room: &Room, counters: &Counters) {
+    pub(in crate::server) fn send_reply(self, reply: Reply, room: &Room, counters: &Counters) {
         let answer = match &self {
             Self::Session(_, _, share) => room.admit(reply, share, counters),
             Self::Caller(_) | Self::Fenced(..) => Answer::Reply(reply, None),

@@ -76,7 +76,7 @@ pub(in crate::server) async fn serve<S, E>(
                         let now = env.now();
                         let Some(again) = idle.look(now) else {
                             add(&shared.counters.idle_closed, 1);
-                            shared.tell_of_silent_client(now, now.0.saturating_sub(idle.heard.0));
+                            shared.log_silent_client(now, now.0.saturating_sub(idle.heard.0));
                             return;
                         };
                         silence.set(env.sleep_until(again));

@@ -41,7 +41,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
     /// Accepts a request. The caller may accept more, and must then call [`Self::serve_accepted`].
     pub(in crate::server) fn accept(&self, request: Request, reply_to: ReplyTo) {
-        if let Some(asked) = self.answer_beside(request, reply_to) {
+        if let Some(asked) = self.answer_without_log(request, reply_to) {
             self.waiting.push(asked);
         }
     }
@@ -50,7 +50,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// meanwhile.
     pub(in crate::server) fn serve_accepted(&self) {
         // Before the lock, as in `handle`.
-        let _told = self.tell_of_panic();
+        let _told = self.report_panic();
         let mut more = true;
         while more {
             let state = &mut *self.state();
@@ -61,7 +61,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             add(&self.counters.batches_full, u64::from(more));
             for part in [take_fenced(&mut batch, state.node.core()), batch] {
                 if let Some(input) = self.open(part, state) {
-                    self.hand(input, state);
+                    self.step_locked(input, state);
                 }
             }
         }

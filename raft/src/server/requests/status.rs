@@ -34,7 +34,7 @@ pub(in crate::server) const NO_SESSION: SessionId = SessionId(0);
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Answers a request that does not go to the node. Returns any other one.
-    pub(in crate::server) fn answer_beside(&self, request: Request, reply_to: ReplyTo) -> Option<Asked> {
+    pub(in crate::server) fn answer_without_log(&self, request: Request, reply_to: ReplyTo) -> Option<Asked> {
         let reply = match request {
             Request::Status => Reply::Status(Box::new(self.status())),
             Request::WaitApplied { index } => {
@@ -108,7 +108,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     }
 
     /// Notes an address of a member that the log may not know: the member has told it, or an operator has.
-    pub(in crate::server) fn hear_address(&self, member: NodeId, address: &str) {
+    pub(in crate::server) fn learn_address(&self, member: NodeId, address: &str) {
         if is_address(address) && lock(&self.heard_addresses).insert(member, address.to_owned()).as_deref() != Some(address) {
             self.members_changed.notify_one();
         }
@@ -136,15 +136,15 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             let len = PIECE_BYTES.min(u64::from(this.limits.codec.message_bytes_max) / 2);
             if let Some(reply) = this.read_export(last, offset, len) {
                 drop(place);
-                return reply_to.tell(reply, &this.room, &this.counters);
+                return reply_to.send_reply(reply, &this.room, &this.counters);
             }
             let last = this.state().node.hold_for_backup(this.env.now(), last, offset, len);
             let turn = this.backups.turn.acquire().await;
             let streamed = this.state().node.read_stream(last, offset, len);
             let read = match streamed {
                 Some(step) => {
-                    let (tell, taken) = tokio::sync::oneshot::channel();
-                    this.env.work_apart(move || drop(tell.send(step())));
+                    let (send_reply, taken) = tokio::sync::oneshot::channel();
+                    this.env.work_apart(move || drop(send_reply.send(step())));
                     taken.await.ok().flatten().map(DiskReply::Bytes)
                 }
                 None => env.disk(DiskOp::Read { file: file_name(last), offset, len }).await.ok(),
@@ -154,7 +154,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 _ => Reply::Refused(Refused::NoSnapshot),
             };
             drop((turn, place));
-            reply_to.tell(reply, &this.room, &this.counters);
+            reply_to.send_reply(reply, &this.room, &this.counters);
         });
     }
 }

@@ -59,7 +59,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 Err(panic) => Err(describe_panic(before, job.applier().applied(), &words_of(&*panic))),
             }
         });
-        let _told = self.tell_of_panic();
+        let _told = self.report_panic();
         let mut state = self.give_back(worked.transpose());
         state.applies = false;
         drop(turn);
@@ -70,7 +70,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Gives the query back if the state machine is not there.
     ///
     /// A read changes nothing, so its panic is the caller's and does not halt the node.
-    pub(in crate::server) fn read_beside<Q: Send + 'static, R: Send + 'static>(
+    pub(in crate::server) fn read_in_background<Q: Send + 'static, R: Send + 'static>(
         &self,
         query: Q,
         read: fn(&S, Q) -> R,
@@ -78,7 +78,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.read_applier(query, move |applier, query| read(applier.machine(), query))
     }
 
-    /// Like [`Self::read_beside`], with the sessions.
+    /// Like [`Self::read_in_background`], with the sessions.
     pub(in crate::server) fn read_applier<Q: Send + 'static, R: Send + 'static>(
         &self,
         query: Q,
@@ -91,7 +91,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let (done, result) = oneshot::channel();
         self.env.work(0..0, move || {
             let result = (job.applier().applied(), catch_unwind(AssertUnwindSafe(|| read(job.applier(), query))));
-            let _told = this.tell_of_panic();
+            let _told = this.report_panic();
             let mut state = this.give_back(Ok(Some(job)));
             this.carry_out(this.env.now(), &mut state);
             // The caller may have gone.

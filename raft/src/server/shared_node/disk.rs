@@ -24,7 +24,7 @@ where
     let mut stops = std::pin::pin!(shared.disk_stops[at].notified());
     let mut begun = None;
     loop {
-        let under_way = if let Some(begun) = begun.take() {
+        let in_flight = if let Some(begun) = begun.take() {
             begun
         } else {
             let next = tokio::select! {
@@ -42,7 +42,7 @@ where
             });
             Begun::begin(op, execute(&env, what)).await
         };
-        let (op, result) = under_way.end().await;
+        let (op, result) = in_flight.end().await;
         if result.is_err() {
             shared.check_snapshot_store();
         }

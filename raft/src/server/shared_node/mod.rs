@@ -275,22 +275,22 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         })
     }
 
-    pub(super) const fn tell_of_panic(&self) -> TellOfPanic<'_> {
+    pub(super) const fn report_panic(&self) -> TellOfPanic<'_> {
         TellOfPanic(&self.changed, &self.back)
     }
 
     /// Hands the node an input.
     pub(super) fn handle(&self, input: Input<Node<S>>) {
         // Declared before the lock, so that it is dropped after it. A task that waits for the node's end then finds it halted.
-        let _told = self.tell_of_panic();
+        let _told = self.report_panic();
         let state = &mut *self.state();
         if state.halted.is_some() {
             return;
         }
-        self.hand(input, state);
+        self.step_locked(input, state);
     }
 
-    pub(super) fn hand(&self, input: Input<Node<S>>, state: &mut NodeState<S>) {
+    pub(super) fn step_locked(&self, input: Input<Node<S>>, state: &mut NodeState<S>) {
         let now = self.env.now();
         state.tap.input(now, &input);
         // Quick commands are applied in this call. The lock's poison halts the node.
@@ -318,13 +318,13 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
 
     /// Tells the tap that the connection to a peer is closed because nothing came over it.
     #[cold]
-    pub(super) fn tell_of_silence(&self, now: LocalTime, peer: NodeId, silent_ns: u64) {
+    pub(super) fn report_silence(&self, now: LocalTime, peer: NodeId, silent_ns: u64) {
         self.state().tap.silence(now, peer, silent_ns);
     }
 
     /// The same for the connection of a client.
     #[cold]
-    pub(super) fn tell_of_silent_client(&self, now: LocalTime, silent_ns: u64) {
+    pub(super) fn log_silent_client(&self, now: LocalTime, silent_ns: u64) {
         self.state().tap.silence_of_client(now, silent_ns);
     }
 
@@ -373,7 +373,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             match effect {
                 Effect::Send { to, message } => {
                     if let Body::Snapshot { part } = &message.body {
-                        report::tell_of_transfer((self.me, to), part);
+                        report::log_transfer((self.me, to), part);
                     }
                     if let Some(lanes) = state.lanes.get(&to) {
                         if matches!(message.body, Body::Heartbeat { .. }) && lanes.has_bulk() {
@@ -411,13 +411,13 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                 }
                 Effect::Reply { to, reply } => {
                     if let Some(reply_to) = state.open.remove(&to) {
-                        reply_to.tell(reply, &self.room, &self.counters);
+                        reply_to.send_reply(reply, &self.room, &self.counters);
                     }
                 }
                 Effect::Observe(observation) => {
                     match observation {
                         Observation::MembersChanged { .. } => state.members_since = None,
-                        Observation::Recovered { .. } => report::tell_of_damage(self.me, state.node.core()),
+                        Observation::Recovered { .. } => report::log_damage(self.me, state.node.core()),
                         // With streams, no file ever ends the problem.
                         Observation::StatePersisted { .. }
                             if state.node.applier().is_some_and(|it| it.machine().streams_snapshots()) =>
@@ -432,7 +432,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
                         }
                         _ => {}
                     }
-                    report::tell(self.me, &observation);
+                    report::log_observation(self.me, &observation);
                 }
                 Effect::Halt { .. } => {
                     let reason = state.node.halt_reason.expect("a node keeps the reason of its halt");
@@ -452,14 +452,14 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if state.stopping {
             self.changed.notify_waiters();
         }
-        self.tell_who_leads(now, state);
+        self.report_leader(now, state);
         state.tap.settled(now, &state.node);
         self.applied.reach(state.node.applied());
         self.set_alarm(state);
         self.apply_if_due(state);
     }
 
-    fn tell_who_leads(&self, now: LocalTime, state: &mut NodeState<S>) {
+    fn report_leader(&self, now: LocalTime, state: &mut NodeState<S>) {
         let Some(core) = state.node.core() else { return };
         let (since, _) = core.present_members();
         // Another leader's entry or snapshot may name other members at the same index.
@@ -467,10 +467,10 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         if state.members_since.replace(since) != Some(since) {
             self.members_changed.notify_one();
             self.profile.gate.iter().for_each(|gate| gate.doubt_members());
-            report::tell_of_members(self.me, since.0, core.membership());
+            report::log_members(self.me, since.0, core.membership());
         }
         if std::mem::replace(&mut state.is_removed, core.is_removed()) != state.is_removed && state.is_removed {
-            report::tell_of_removal(self.me, since.0);
+            report::log_removal(self.me, since.0);
         }
         match state.leadership.look(now, core.hard_state().term, core.leader()) {
             None => {}

@@ -98,7 +98,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         let Some((to, first)) = queries.first().cloned() else { return Vec::new() };
         let tickets = Vec::from_iter(queries.iter().map(|(ticket, _)| *ticket));
         let trip = Trip { queries, room_bytes, until, env: self.env.clone() };
-        let Some(Ok(read)) = self.profile.has_slow_queries.then(|| self.read_beside(trip, |machine, trip| trip.run(machine)))
+        let Some(Ok(read)) =
+            self.profile.has_slow_queries.then(|| self.read_in_background(trip, |machine, trip| trip.run(machine)))
         else {
             return vec![self.answer_here(turn, to, &first).await];
         };
@@ -131,7 +132,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             self.env.pause_until(self.env.now().plus_ns(PAUSE_NS)).await;
         }
         // Before the lock, as in `handle`.
-        let _told = self.tell_of_panic();
+        let _told = self.report_panic();
         let state = &mut *self.state();
         if state.halted.is_some() {
             return Reply::Refused(Refused::NotReady);

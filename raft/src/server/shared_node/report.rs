@@ -17,7 +17,7 @@ use crate::status::Member;
 use crate::types::{LocalTime, LogIndex, NodeId, Term};
 
 /// The time without a leader before a warning, in longest election timeouts. Most elections need one or two.
-const PATIENCE_TIMEOUTS: u64 = 5;
+const WAIT_TIMEOUTS: u64 = 5;
 
 /// Tracks the leader, as one node sees it.
 #[derive(Debug)]
@@ -27,7 +27,7 @@ pub(in crate::server) struct Leadership {
     lost_at: LocalTime,
     /// The time without a leader before the next warning. It doubles with each warning.
     told_after_ns: u64,
-    patience_ns: u64,
+    timeout_ns: u64,
 }
 
 /// A change that is worth a log line.
@@ -46,8 +46,8 @@ pub(in crate::server) enum News {
 
 impl Leadership {
     pub(in crate::server) const fn new(now: LocalTime, election_timeout_max_ns: u64) -> Self {
-        let patience_ns = election_timeout_max_ns.saturating_mul(PATIENCE_TIMEOUTS);
-        Self { leads: None, lost_at: now, told_after_ns: patience_ns, patience_ns }
+        let timeout_ns = election_timeout_max_ns.saturating_mul(WAIT_TIMEOUTS);
+        Self { leads: None, lost_at: now, told_after_ns: timeout_ns, timeout_ns }
     }
 
     /// The time since which there is no leader; `None` if there is one.
@@ -69,7 +69,7 @@ impl Leadership {
     fn change(&mut self, now: LocalTime, term: Term, leader: Option<NodeId>) -> Option<News> {
         let is_lost = leader.is_none() && self.leads.is_none();
         if self.leads.is_some() {
-            (self.lost_at, self.told_after_ns) = (now, self.patience_ns);
+            (self.lost_at, self.told_after_ns) = (now, self.timeout_ns);
         }
         self.leads = leader.map(|leader| (term, leader));
         if is_lost {
@@ -114,7 +114,7 @@ impl Outage {
 }
 
 /// Logs a node's observation about itself, if it is meant for operators.
-pub(in crate::server) fn tell(node: NodeId, observation: &Observation) {
+pub(in crate::server) fn log_observation(node: NodeId, observation: &Observation) {
     let node = node.0;
     match observation.audience() {
         Audience::Operators(text) => tracing::info!(target: "squall", node, node_says = %observation, "{text}"),
@@ -126,15 +126,15 @@ pub(in crate::server) fn tell(node: NodeId, observation: &Observation) {
 
 /// Logs damage that a start has found. The node observes only the damage that it finds later.
 #[cold]
-pub(super) fn tell_of_damage(node: NodeId, core: Option<&Core>) {
+pub(super) fn log_damage(node: NodeId, core: Option<&Core>) {
     if let Some(id) = core.and_then(|core| core.log().lost_behind(LogIndex(0))) {
-        tell(node, &Observation::RotFound { id });
+        log_observation(node, &Observation::RotFound { id });
     }
 }
 
 /// Logs the first and the last part of a snapshot that a node sends.
 #[cold]
-pub(super) fn tell_of_transfer((node, peer): (NodeId, NodeId), part: &SnapshotPart) {
+pub(super) fn log_transfer((node, peer): (NodeId, NodeId), part: &SnapshotPart) {
     let (node, last, bytes) = (node.0, part.last, part.file_bytes);
     if part.offset == 0 {
         tracing::info!(target: "squall", node, "begins to send node {peer} the snapshot up to {last}, {bytes} bytes");
@@ -145,19 +145,19 @@ pub(super) fn tell_of_transfer((node, peer): (NodeId, NodeId), part: &SnapshotPa
 
 /// Logs the members by which a node acts.
 #[cold]
-pub(super) fn tell_of_members(node: NodeId, since: LogIndex, members: &Configuration) {
+pub(super) fn log_members(node: NodeId, since: LogIndex, members: &Configuration) {
     let list = || Vec::from_iter(Member::all_of(members).iter().map(Member::to_string)).join(", ");
     tracing::info!(target: "squall", node = node.0, "the members from entry {since} on: {}", list());
 }
 
 /// Logs that a node knows of its removal.
 #[cold]
-pub(in crate::server) fn tell_of_removal(node: NodeId, since: LogIndex) {
+pub(in crate::server) fn log_removal(node: NodeId, since: LogIndex) {
     tracing::warn!(target: "squall", node = node.0, "node {node} was removed from the cluster: it is no member from entry {since} on, and can be shut down");
 }
 
 /// Logs that the address of a member in the log does not lead to that member.
-pub(in crate::server) fn tell_of_wrong_address((node, peer): (NodeId, NodeId), address: &str, trouble: &Trouble) {
+pub(in crate::server) fn log_wrong_address((node, peer): (NodeId, NodeId), address: &str, trouble: &Trouble) {
     tracing::warn!(
         target: "squall",
         node = node.0,

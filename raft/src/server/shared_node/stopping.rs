@@ -35,20 +35,20 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
     /// Hands the leadership over, if the node has it, and waits for the end of that.
     pub(in crate::server) async fn hand_over(&self, within_ns: u64) {
         // `None` if the node does not lead.
-        let hands_over = |state: &NodeState<S>| match state.node.core().filter(|_| state.halted.is_none())?.role() {
+        let is_transferring = |state: &NodeState<S>| match state.node.core().filter(|_| state.halted.is_none())?.role() {
             Role::Leader(leader) => Some(leader.handover.is_some()),
             Role::Follower(_) | Role::PreCandidate(_) | Role::Candidate(_) => None,
         };
         {
-            let _told = self.tell_of_panic();
+            let _told = self.report_panic();
             let state = &mut *self.state();
-            if hands_over(state).is_some() {
+            if is_transferring(state).is_some() {
                 state.next_request += 1;
                 let request = Request::HandOver { to: None, within_ns };
-                self.hand(Input::Request { id: RequestId(state.next_request), request }, state);
+                self.step_locked(Input::Request { id: RequestId(state.next_request), request }, state);
             }
         }
-        self.until(|state| hands_over(state) != Some(true)).await;
+        self.until(|state| is_transferring(state) != Some(true)).await;
     }
 
     /// Waits until the node has halted.

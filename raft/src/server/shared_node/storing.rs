@@ -29,7 +29,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
             let Some((op, what)) = next else { return };
             let result = self.env.log_store(what).await;
             // Before the lock, as in `handle`.
-            let _told = self.tell_of_panic();
+            let _told = self.report_panic();
             let state = &mut *self.state();
             if state.halted.is_some() {
                 return;

@@ -68,7 +68,7 @@ pub(in crate::server) struct Introduction {
     pub list: Option<u64>,
     /// A digest of the nodes with which it is ready to found a cluster.
     #[prost(fixed64, optional, tag = "5")]
-    pub founders: Option<u64>,
+    pub bootstrappers: Option<u64>,
     /// True if its server does not run yet.
     #[prost(bool, tag = "6")]
     pub is_starting: bool,

@@ -8,13 +8,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use prost::Message as _;
 
+use super::{Nothing, WireError, invalid, narrow, present, scan};
 use crate::entry::{Entries, Entry, Payload};
 use crate::greeting::Greeting;
 use crate::membership::{Configuration, ConfigurationError, Detail, Details, is_address};
 use crate::message::{Body, Envelope, Message, SnapshotPart};
 use crate::types::{BootNumber, ClusterId, Incarnation, LogId, LogIndex, NodeId, Peer, Term};
-
-use super::{Nothing, WireError, invalid, narrow, present, scan};
 
 /// Entries in one message. More are refused before anything is allocated for them.
 pub const ENTRIES_MAX: usize = 1 << 16;
@@ -270,7 +269,7 @@ said! {
             Self::Entries {
                 first,
                 lacks: present("message.entries.lacks", lacks)?,
-                entries: entries_behind(LogId { term: first.term, index: LogIndex(before) }, entries)?,
+                entries: entries_after(LogId { term: first.term, index: LogIndex(before) }, entries)?,
             }
         },
     }
@@ -602,18 +601,18 @@ impl TryFrom<AppendMirror> for Body {
             index: LogIndex(present("message.append.prev.index", append.prev_index)?),
         };
         let commit = LogIndex(present("message.append.commit", append.commit)?);
-        Ok(Self::Append { prev, entries: entries_behind(prev, append.entries)?, commit })
+        Ok(Self::Append { prev, entries: entries_after(prev, append.entries)?, commit })
     }
 }
 
 /// Converts the entries if each follows the one before it.
-fn entries_behind(prev: LogId, mirrors: Vec<EntryMirror>) -> Result<Entries, WireError> {
+fn entries_after(prev: LogId, mirrors: Vec<EntryMirror>) -> Result<Entries, WireError> {
     if mirrors.is_empty() {
         return Ok(Entries::default());
     }
     let mut before = prev;
     let follows = mirrors.into_iter().map(|mirror| {
-        let entry = mirror.read_behind(before)?;
+        let entry = mirror.read_after(before)?;
         before = entry.id;
         Ok(entry)
     });
@@ -621,7 +620,7 @@ fn entries_behind(prev: LogId, mirrors: Vec<EntryMirror>) -> Result<Entries, Wir
 }
 
 impl EntryMirror {
-    fn read_behind(self, before: LogId) -> Result<Entry, WireError> {
+    fn read_after(self, before: LogId) -> Result<Entry, WireError> {
         let term = elected("message.append.entries.term", self.term)?;
         if term < before.term {
             return Err(invalid(

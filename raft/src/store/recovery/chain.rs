@@ -72,15 +72,15 @@ pub(super) struct Chain {
     links: VecDeque<Link>,
     /// Position of the segment that is being read.
     at: usize,
-    /// See [`Self::bytes_behind`].
-    bytes_behind: u64,
+    /// See [`Self::bytes_after`].
+    bytes_after: u64,
 }
 
 impl Chain {
     /// Adds the segment before the oldest one.
     pub(super) fn prepend(&mut self, link: Link) {
         if !self.links.is_empty() {
-            self.bytes_behind = self.bytes_behind.saturating_add(link.listed.bytes);
+            self.bytes_after = self.bytes_after.saturating_add(link.listed.bytes);
         }
         self.links.push_front(link);
     }
@@ -106,13 +106,13 @@ impl Chain {
 
     /// Bytes of all files from the beginning of the current segment on. The newest file counts as empty, because it may be
     /// nearly empty.
-    pub(super) const fn bytes_behind(&self) -> u64 {
-        self.bytes_behind
+    pub(super) const fn bytes_after(&self) -> u64 {
+        self.bytes_after
     }
 
     /// Goes on to the next segment.
     pub(super) fn advance(&mut self) {
-        self.bytes_behind = self.bytes_behind.saturating_sub(self.current().listed.bytes);
+        self.bytes_after = self.bytes_after.saturating_sub(self.current().listed.bytes);
         self.at += 1;
     }
 }

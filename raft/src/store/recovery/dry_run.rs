@@ -72,7 +72,7 @@ impl DryRun {
     }
 
     /// Continues after [`StoreError::Cut`] as if the segment had this length, and reads its header again.
-    pub(in crate::store) fn go_on_with_length(&mut self, len: u64) -> Result<Result<DiskOp, Forecast>, StoreError> {
+    pub(in crate::store) fn continue_with_length(&mut self, len: u64) -> Result<Result<DiskOp, Forecast>, StoreError> {
         self.recovery.folder.newest_segment().bytes = len;
         let next = self.recovery.ask_for_header();
         self.foretell(next)

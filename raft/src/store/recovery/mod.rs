@@ -358,9 +358,9 @@ impl Recovery {
     fn read_header(&mut self, bytes: &Bytes) -> Result<Next, StoreError> {
         let link = Link::read(self.folder.newest_segment(), bytes, self.options.identity)?;
         self.folder.segments.pop();
-        let goes_on = self.folder.segments.last().map_or(Ok(false), |earlier| link.follows(earlier))?;
+        let continues = self.folder.segments.last().map_or(Ok(false), |earlier| link.follows(earlier))?;
         self.chain.prepend(link);
-        if goes_on {
+        if continues {
             return self.ask_for_header();
         }
         let first = &self.chain.current().header;
@@ -395,7 +395,7 @@ impl Recovery {
     /// Replays the frames in the held bytes and in the piece behind them.
     fn read_frames(&mut self, piece: &Bytes) -> Result<Next, StoreError> {
         let mut bytes = &piece[..];
-        self.is_far = self.pieces.are_far(&self.reader, self.chain.bytes_behind(), self.options.cache_bytes);
+        self.is_far = self.pieces.are_far(&self.reader, self.chain.bytes_after(), self.options.cache_bytes);
         if self.is_far {
             self.replay.let_go();
         }

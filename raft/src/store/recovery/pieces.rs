@@ -52,11 +52,11 @@ impl Pieces {
         self.payload_bytes = self.payload_bytes.saturating_add(frame.header.payload_bytes);
     }
 
-    /// Returns whether the payloads behind the position probably exceed the cache. `bytes_behind` counts the bytes of files
+    /// Returns whether the payloads behind the position probably exceed the cache. `bytes_after` counts the bytes of files
     /// from the beginning of the segment on. The estimate assumes the same share of payloads as before.
-    pub(super) fn are_far(&self, reader: &Reader, bytes_behind: u64, cache_bytes: u64) -> bool {
-        let bytes_behind = bytes_behind.saturating_sub(reader.offset());
-        u128::from(bytes_behind) * u128::from(self.payload_bytes) > u128::from(cache_bytes) * u128::from(self.seen_bytes)
+    pub(super) fn are_far(&self, reader: &Reader, bytes_after: u64, cache_bytes: u64) -> bool {
+        let bytes_after = bytes_after.saturating_sub(reader.offset());
+        u128::from(bytes_after) * u128::from(self.payload_bytes) > u128::from(cache_bytes) * u128::from(self.seen_bytes)
     }
 
     /// Offset behind the held bytes, where the next piece begins.
@@ -153,8 +153,8 @@ mod tests {
         (piece.len, ahead.map(Piece::op))
     }
 
-    fn read(file: &str, behind_header: u64, len: u64) -> Option<DiskOp> {
-        Some(DiskOp::Read { file: file.into(), offset: SECTOR + behind_header, len })
+    fn read(file: &str, after_header: u64, len: u64) -> Option<DiskOp> {
+        Some(DiskOp::Read { file: file.into(), offset: SECTOR + after_header, len })
     }
 
     #[test]

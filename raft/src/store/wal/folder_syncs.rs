@@ -2,7 +2,7 @@
 //!
 //! The log, its repairs and the snapshots share a folder. A failed sync may forget the new names of all of them, and the next one
 //! succeeds without those. So a sync begins only when the one before it has succeeded, and each failure stops the store.
-//! Not here: the operations that give the names ([`super::log`], [`crate::store::mending`], [`crate::node`]).
+//! Not here: the operations that give the names ([`super::log`], [`crate::store::payload_repair`], [`crate::node`]).
 
 use super::Wal;
 use crate::process::{DiskError, DiskOp, DiskReply, OpId};

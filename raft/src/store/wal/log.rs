@@ -13,12 +13,12 @@ use crate::entry::{HardState, Persist};
 use crate::process::{DiskError, DiskOp, DiskReply, FileName};
 use crate::store::fetch::Fetch;
 use crate::store::format::{Cursor, FileHeader, RECORD_HEADER_BYTES, SECTOR_BYTES, SegmentId, frame_bytes};
-use crate::store::mending::{self, Mending};
+use crate::store::payload_repair::Repairs;
 use crate::store::places::{Place, Places};
 use crate::store::recovery::Open;
 use crate::store::segments::{self, Segments, zeros};
 use crate::store::writer::{FrameWriter, body_bytes_at_most};
-use crate::store::{Options, Recovered, SECTOR, StoreError, StoreEvent};
+use crate::store::{Options, Recovered, SECTOR, StoreError, StoreEvent, payload_repair};
 use crate::types::{BootNumber, IoId, LogId, LogIndex};
 
 #[derive(Clone, Debug)]
@@ -40,7 +40,7 @@ pub(super) struct Log {
     pub(super) task: Option<Task>,
     writer: FrameWriter,
     /// Set while payloads that the disk has lost are being written.
-    pub(super) mending: Option<Box<Mending>>,
+    pub(super) repairs: Option<Box<Repairs>>,
     /// True if another segment must begin, although this one has room.
     pub(super) must_close: bool,
     /// True if batches wait while they need another segment.
@@ -115,7 +115,7 @@ impl Log {
             queue: Vec::new(),
             task: None,
             writer: FrameWriter::default(),
-            mending: None,
+            repairs: None,
             must_close: false,
             holds_rotation: false,
             waits_for_room: false,
@@ -173,7 +173,7 @@ impl Log {
     #[inline]
     pub(super) fn has_work(&self) -> bool {
         let may_write = !self.queue.is_empty() || self.must_close || self.closed.has_purged(self.written.purged.index);
-        self.task.is_none() && may_write || self.fetch.is_wanted() || self.mending.is_some()
+        self.task.is_none() && may_write || self.fetch.is_wanted() || self.repairs.is_some()
     }
 
     /// The next operation, if there is something to do. No other write may be under way.
@@ -183,7 +183,7 @@ impl Log {
         // segments do not count, because they may follow each other without a break.
         let purged = self.written.purged.index;
         let is_read = || self.fetch.file().is_some_and(|file| self.closed.is_purged(&file, purged));
-        if self.closed.has_purged(purged) && !is_read() && !self.is_mending() {
+        if self.closed.has_purged(purged) && !is_read() && !self.is_repairing() {
             return self.reclaim();
         }
         if std::mem::take(&mut self.must_close) && self.cursor.offset > SECTOR {
@@ -212,20 +212,20 @@ impl Log {
         Some(write)
     }
 
-    fn is_mending(&self) -> bool {
-        self.mending.as_ref().is_some_and(|mending| mending.is_under_way())
+    fn is_repairing(&self) -> bool {
+        self.repairs.as_ref().is_some_and(|repairs| repairs.is_in_flight())
     }
 
     /// The next operation that writes lost payloads, if none is under way.
     pub(super) fn mend(&mut self, options: &Options) -> Option<DiskOp> {
-        match self.mending.as_mut()?.next(&self.places, &self.closed, self.segment, options.piece_bytes) {
-            mending::Next::Do(op) => Some(op),
-            mending::Next::Close => {
+        match self.repairs.as_mut()?.next(&self.places, &self.closed, self.segment, options.piece_bytes) {
+            payload_repair::Next::Do(op) => Some(op),
+            payload_repair::Next::Close => {
                 self.must_close = true;
                 None
             }
-            mending::Next::Nothing => {
-                self.mending.take_if(|mending| mending.is_done());
+            payload_repair::Next::Nothing => {
+                self.repairs.take_if(|repairs| repairs.is_done());
                 None
             }
         }

@@ -69,7 +69,7 @@ pub struct Wal {
     /// The read of entries that runs in parallel.
     reading: Option<OpId>,
     /// The operation that writes lost payloads, also in parallel.
-    mending: Option<OpId>,
+    repairs: Option<OpId>,
     /// The operation that a recovery will request next, started early.
     ahead: Option<Ahead>,
     /// Syncs of the folder. Only the first one is under way.
@@ -110,7 +110,7 @@ impl Wal {
             ops: 0,
             waiting_for: None,
             reading: None,
-            mending: None,
+            repairs: None,
             ahead: None,
             folder_syncs: VecDeque::new(),
             state,
@@ -183,7 +183,7 @@ impl Wal {
     /// returns them.
     pub fn mend(&mut self, entries: Vec<Entry>) {
         if let WalState::Open(log) = &mut self.state {
-            log.mending.get_or_insert_default().add(entries);
+            log.repairs.get_or_insert_default().add(entries);
         }
     }
 
@@ -199,12 +199,12 @@ impl Wal {
     }
 
     fn start_next(&mut self, out: &mut impl Output) {
-        if self.mending.is_none()
+        if self.repairs.is_none()
             && let WalState::Open(log) = &mut self.state
-            && log.mending.is_some()
+            && log.repairs.is_some()
             && let Some(op) = log.mend(&self.options)
         {
-            self.mending = Some(self.start_beside(op, out));
+            self.repairs = Some(self.start_background_op(op, out));
         }
         if let WalState::Open(log) = &mut self.state
             && log.task.is_none()
@@ -241,7 +241,7 @@ impl Wal {
     }
 
     /// Starts an operation that is not the log's. Its end is the caller's, after [`Self::note_end`].
-    pub(crate) fn start_beside(&mut self, what: DiskOp, out: &mut impl Output) -> OpId {
+    pub(crate) fn start_background_op(&mut self, what: DiskOp, out: &mut impl Output) -> OpId {
         let op = self.next_op();
         self.issue(op, what, out);
         op
@@ -262,7 +262,7 @@ impl Wal {
 
     /// The write under way, or the present part of it.
     #[must_use]
-    pub(crate) const fn under_way(&self) -> Option<OpId> {
+    pub(crate) const fn in_flight(&self) -> Option<OpId> {
         self.waiting_for
     }
 
@@ -293,8 +293,8 @@ impl Wal {
     }
 
     /// The last index of the first full segment that reaches beyond an index.
-    pub(crate) fn segment_end_behind(&self, index: LogIndex) -> Option<LogIndex> {
-        if let WalState::Open(log) = &self.state { log.closed.end_behind(index) } else { None }
+    pub(crate) fn segment_end_after(&self, index: LogIndex) -> Option<LogIndex> {
+        if let WalState::Open(log) = &self.state { log.closed.end_after(index) } else { None }
     }
 
     /// Takes the end of an operation if it is the batch under way and succeeded, which is nearly always the case. Returns
@@ -315,8 +315,8 @@ impl Wal {
         if self.reading == Some(op) {
             return self.read_done(result, out);
         }
-        if self.mending == Some(op) {
-            return self.mended(result, out);
+        if self.repairs == Some(op) {
+            return self.repaired(result, out);
         }
         if let Some(io) = self.take_durable(op, &result) {
             return Some(StoreEvent::Durable(io));
@@ -362,12 +362,12 @@ impl Wal {
     }
 
     #[cold]
-    fn mended(&mut self, result: Result<DiskReply, DiskError>, out: &mut impl Output) -> Option<StoreEvent> {
-        self.mending = None;
+    fn repaired(&mut self, result: Result<DiskReply, DiskError>, out: &mut impl Output) -> Option<StoreEvent> {
+        self.repairs = None;
         let WalState::Open(log) = &mut self.state else { return None };
-        match log.mending.as_mut()?.done(result, &log.places) {
+        match log.repairs.as_mut()?.done(result, &log.places) {
             Ok(op) => {
-                self.mending = Some(self.start_beside(op, out));
+                self.repairs = Some(self.start_background_op(op, out));
                 None
             }
             Err(entries) => (!entries.is_empty()).then_some(StoreEvent::Fetched(entries)),

@@ -71,10 +71,10 @@ async fn a_founder_that_has_lost_its_disk_founds_no_second_cluster() {
     let patient = |host: &crate::handle::hosts::Host| {
         host.builder::<Notes>().tune_limits(|limits| limits.redial_max_ns = 20_000_000_000).start()
     };
-    let founder = a.start::<Notes>(&[]).await;
+    let bootstrapper = a.start::<Notes>(&[]).await;
     let others = (b.start::<Notes>(&["a:1"]).await, c.start::<Notes>(&["a:1"]).await);
-    write(&founder, "one").await;
-    drop(founder);
+    write(&bootstrapper, "one").await;
+    drop(bootstrapper);
     a.wipe();
     let again = patient(&a).await.unwrap().within(LONG);
     assert_eq!(notes(&again).await, "one");

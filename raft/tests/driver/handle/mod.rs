@@ -11,7 +11,7 @@ mod crowds;
 mod errors;
 mod fences;
 mod folder;
-mod founding;
+mod bootstrap;
 mod health;
 pub mod hosts;
 mod joining;

@@ -13,4 +13,4 @@ pub use self::log::Log;
 pub use self::places::{addresses, folder, test_name, unused_path};
 pub use self::requests::{ask, client_env, connect, get, put, read, register, value, write};
 pub use self::setup::{CLUSTER, HOUR, MS, Setup, committed, leader, leads};
-pub use self::waiting::{GLANCE, PATIENCE, eventually, in_time, no_task_is_left, until};
+pub use self::waiting::{GLANCE, TIMEOUT, eventually, in_time, no_task_is_left, until};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// The longest wait for an expected event, even on a busy machine.
-pub const PATIENCE: Duration = Duration::from_secs(120);
+pub const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The pause between two looks.
 pub const GLANCE: Duration = Duration::from_millis(3);
@@ -28,9 +28,9 @@ pub async fn until(what: &str, mut holds: impl FnMut() -> bool) {
 
 /// Awaits a future that must end.
 pub async fn in_time<T>(what: &str, future: impl Future<Output = T>) -> T {
-    match tokio::time::timeout(PATIENCE, future).await {
+    match tokio::time::timeout(TIMEOUT, future).await {
         Ok(result) => result,
-        Err(_) => panic!("found no end of it in {} s, expected {what}", PATIENCE.as_secs()),
+        Err(_) => panic!("found no end of it in {} s, expected {what}", TIMEOUT.as_secs()),
     }
 }
 

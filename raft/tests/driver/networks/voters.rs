@@ -11,7 +11,7 @@ use squall_raft::server::limits::Limits;
 use squall_raft::server::network::{Network, Standard};
 use squall_raft::{ClusterClient, Folder, Native, NodeId, Server};
 
-use crate::kit::{CLUSTER, HOUR, MS, PATIENCE, Setup, committed, folder, until};
+use crate::kit::{CLUSTER, HOUR, MS, Setup, TIMEOUT, committed, folder, until};
 
 pub type Node = Server<AnyMachine, Standard>;
 
@@ -47,7 +47,7 @@ impl Cluster {
     }
 
     pub fn client(&self, network: impl Network) -> ClusterClient<Standard> {
-        ClusterClient::new(env(network), CLUSTER, &self.addresses).within(PATIENCE)
+        ClusterClient::new(env(network), CLUSTER, &self.addresses).within(TIMEOUT)
     }
 
     /// Starts the only member, and notes the address that it got.

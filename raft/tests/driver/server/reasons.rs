@@ -30,7 +30,7 @@ async fn distant(address: String, delay: Duration) -> String {
 }
 
 async fn carry(mut from: impl AsyncReadExt + Unpin + Send + 'static, mut to: impl AsyncWriteExt + Unpin, delay: Duration) {
-    let (sent, mut under_way) = mpsc::unbounded_channel();
+    let (sent, mut in_flight) = mpsc::unbounded_channel();
     tokio::spawn(async move {
         let mut bytes = [0; 4_096];
         while let Ok(read @ 1..) = from.read(&mut bytes).await {
@@ -39,7 +39,7 @@ async fn carry(mut from: impl AsyncReadExt + Unpin + Send + 'static, mut to: imp
             }
         }
     });
-    while let Some((at, bytes)) = under_way.recv().await {
+    while let Some((at, bytes)) = in_flight.recv().await {
         tokio::time::sleep_until(at).await;
         if to.write_all(&bytes).await.is_err() {
             return;

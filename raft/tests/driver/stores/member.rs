@@ -14,7 +14,7 @@ use squall_raft::server::stores::{LogStore, MemDisk, MemLog, MemSnapshots, Snaps
 use squall_raft::types::BootNumber;
 use squall_raft::{ClusterClient, Config, Native, NodeId, Server};
 
-use crate::kit::{GLANCE, PATIENCE, Setup, addresses, in_time};
+use crate::kit::{GLANCE, Setup, TIMEOUT, addresses, in_time};
 use crate::stores::watched::Watched;
 
 pub type Running = Server<AnyMachine, Native>;
@@ -95,7 +95,7 @@ impl Member {
     }
 
     pub fn client(&self) -> ClusterClient<Native> {
-        ClusterClient::new(Native::without_disk(), self.raft.cluster, &self.peers).within(PATIENCE)
+        ClusterClient::new(Native::without_disk(), self.raft.cluster, &self.peers).within(TIMEOUT)
     }
 
     /// Starts the only member, writes these keys, and ends it.

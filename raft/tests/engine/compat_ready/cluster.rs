@@ -148,7 +148,7 @@ impl Cluster {
         }
         let (proposes, reads, campaigns) = (self.random.one_in(3), self.random.one_in(6), self.random.one_in(200));
         let compacts = self.random.one_in(40);
-        let Machine { node, reads: under_way, state, .. } = &mut self.machines[at];
+        let Machine { node, reads: in_flight, state, .. } = &mut self.machines[at];
         let node = node.as_mut().expect("it runs");
         node.tick();
         if proposes {
@@ -158,7 +158,7 @@ impl Cluster {
         self.questions += 1;
         let context = Bytes::from(format!("{}", self.questions));
         if reads && node.read_index(context.clone()).is_ok() {
-            under_way.insert(context, self.agreed.len() as u64);
+            in_flight.insert(context, self.agreed.len() as u64);
         }
         if campaigns && !self.calm {
             _ = node.campaign();

@@ -10,13 +10,14 @@ mod replies;
 
 use std::cell::RefCell;
 
-use crate::stories::cluster::{Cluster, Node, Outcome, Setup};
-use crate::stories::interpreter::{Failure, Story};
 use proptest::prelude::*;
 use proptest::test_runner::{Config as ProptestConfig, TestCaseError, TestRunner};
 use squall_raft::core::Core;
 use squall_raft::observation::RoleKind;
 use squall_raft::types::NodeId;
+
+use crate::stories::cluster::{Cluster, Node, Outcome, Setup};
+use crate::stories::interpreter::{Failure, Story};
 
 /// One step. Its numbers choose among the messages or nodes that exist at that moment.
 #[derive(Clone, Copy, Debug)]
@@ -143,9 +144,9 @@ impl Play {
             Move::Lose(n) => format!("drop {}", flight(cluster, n)?),
             Move::Double(n) => format!("duplicate {}", flight(cluster, n)?),
             Move::Sync(n, count) => {
-                let busy: Vec<&Node> = cluster.nodes.iter().filter(|node| node.disk.under_way() > 0).collect();
+                let busy: Vec<&Node> = cluster.nodes.iter().filter(|node| node.disk.in_flight() > 0).collect();
                 let node = choose(&busy, n)?;
-                format!("durable {} first {}", node.id, 1 + count % node.disk.under_way())
+                format!("durable {} first {}", node.id, 1 + count % node.disk.in_flight())
             }
             Move::Settle(mask) => format!("settle {}", among(cluster, mask)?),
             Move::Beat(n) => format!("tick {}", choose(&leaders, n)?),
@@ -165,8 +166,8 @@ impl Play {
             }
             Move::Crash(n, kept) => {
                 let id = *choose(&anybody, n)?;
-                let under_way = cluster.node(id).ok()?.disk.under_way();
-                format!("crash {id} keeping {}", kept % (under_way + 1))
+                let in_flight = cluster.node(id).ok()?.disk.in_flight();
+                format!("crash {id} keeping {}", kept % (in_flight + 1))
             }
             Move::Restart(n) => {
                 let down: Vec<NodeId> = cluster.nodes.iter().filter(|node| node.core.is_none()).map(|node| node.id).collect();

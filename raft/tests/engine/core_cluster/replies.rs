@@ -110,8 +110,8 @@ impl Play {
             Move::Lose(n) if !self.cluster.network.is_empty() => self.cluster.lose(n % self.cluster.network.len()),
             Move::Sync(n, count) => {
                 if let Some(id) = of(&up, n) {
-                    let under_way = self.cluster.node(id)?.disk.under_way();
-                    self.cluster.sync(id, count % (under_way + 1))?;
+                    let in_flight = self.cluster.node(id)?.disk.in_flight();
+                    self.cluster.sync(id, count % (in_flight + 1))?;
                 }
             }
             Move::Tick(n) => of(&up, n).map_or(Ok(()), |id| self.cluster.tick(id))?,
@@ -161,9 +161,9 @@ impl Play {
     /// Delivers and syncs everything, in order.
     fn settle(&mut self) -> Result<(), String> {
         for _ in 0..10_000 {
-            let busy = self.cluster.nodes.iter().find(|node| node.disk.under_way() > 0).map(|node| node.id);
+            let busy = self.cluster.nodes.iter().find(|node| node.disk.in_flight() > 0).map(|node| node.id);
             if let Some(id) = busy {
-                let writes = self.cluster.node(id)?.disk.under_way();
+                let writes = self.cluster.node(id)?.disk.in_flight();
                 self.cluster.sync(id, writes)?;
             } else if self.cluster.network.is_empty() {
                 return Ok(());
@@ -198,7 +198,7 @@ impl Play {
                 for (follower, progress) in &leader.followers {
                     let pair = (node.id, core.hard_state().term, *follower);
                     self.truth.judge(pair, core, progress, self.inflight_max)?;
-                    seen.full += u64::from(progress.inflight().is_some_and(|under_way| under_way.len() == self.inflight_max));
+                    seen.full += u64::from(progress.inflight().is_some_and(|in_flight| in_flight.len() == self.inflight_max));
                     seen.acknowledged += progress.matched.0;
                     seen.sessions = seen.sessions.max(progress.session);
                 }
@@ -228,7 +228,7 @@ impl Play {
         let Role::Leader(leader) = core.role() else { return Err("the leader does not lead".to_owned()) };
         let last = core.log().last().index;
         for (follower, progress) in &leader.followers {
-            if progress.inflight().is_none_or(|under_way| !under_way.is_empty())
+            if progress.inflight().is_none_or(|in_flight| !in_flight.is_empty())
                 || progress.matched != last
                 || progress.next != last.next()
             {
@@ -260,7 +260,7 @@ impl Truth {
         }
         let within = |end: LogIndex| progress.matched < end && end < progress.next;
         match progress.inflight() {
-            Some(under_way) if under_way.len() > inflight_max || !under_way.ends().all(within) => {
+            Some(in_flight) if in_flight.len() > inflight_max || !in_flight.ends().all(within) => {
                 Err(format!("what is under way does not fit: {}", whose()))
             }
             _ => Ok(()),

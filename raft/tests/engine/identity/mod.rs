@@ -2,7 +2,7 @@
 
 mod digests;
 mod folders;
-mod founding;
+mod bootstrap;
 mod renewal;
 mod tails;
 

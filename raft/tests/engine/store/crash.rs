@@ -4,7 +4,8 @@ use bytes::Bytes;
 use proptest::prelude::*;
 use squall_raft::entry::{Entry, HardState, Payload, Persist};
 use squall_raft::process::{DiskError, DiskOp, DiskReply, OpId};
-use squall_raft::store::{Identity, Options, StoreError, StoreEvent, wal::Wal};
+use squall_raft::store::wal::Wal;
+use squall_raft::store::{Identity, Options, StoreError, StoreEvent};
 use squall_raft::types::{BootNumber, IoId, LogId, Term};
 
 use crate::disk::{Disk, Draws, Lies};
@@ -42,7 +43,7 @@ fn crash_twice(options: Options, planted: Planted, program: &[Do], first: usize,
         let mut again = life.clone();
         let interrupted = again.boot(Some(second))?;
         again.lose_power(draws);
-        go_on(again, draws).map_err(|error| format!("crashes after {first} and {second}: {error}"))?;
+        proceed(again, draws).map_err(|error| format!("crashes after {first} and {second}: {error}"))?;
         if interrupted == Ended::Quiet {
             break;
         }
@@ -52,7 +53,7 @@ fn crash_twice(options: Options, planted: Planted, program: &[Do], first: usize,
 
 /// Continues after crashes. One frame is torn at the same place as before, another one behind a frame that is shorter than the
 /// lost one. At the end, everything that was acknowledged must be there.
-pub fn go_on(mut life: Life, draws: &mut Draws) -> Result<(), String> {
+pub fn proceed(mut life: Life, draws: &mut Draws) -> Result<(), String> {
     for (durable, torn) in [(vec![], 1_900), (vec![Do::Vote(Some(2))], 600)] {
         live(&mut life, &durable, None)?;
         life.act(&Do::Append(vec![torn]), None)?;

@@ -9,8 +9,9 @@ use squall_raft::store::format::{
     Cursor, FRAME_HEADER_BYTES, FileHeader, RECORD_HEADER_BYTES, SECTOR_BYTES, SECTOR_ROOM_BYTES, SegmentId,
 };
 use squall_raft::store::reader::{Frame, Reader, Record, Run, Step, Summed};
+use squall_raft::store::wal::Wal;
 use squall_raft::store::writer::FrameWriter;
-use squall_raft::store::{Fault, Identity, Options, Recovered, StoreError, StoreEvent, wal::Wal};
+use squall_raft::store::{Fault, Identity, Options, Recovered, StoreError, StoreEvent};
 use squall_raft::types::{BootNumber, IoId, LogId, LogIndex, NodeId, Term};
 
 use crate::disk::{Disk, Draws};
@@ -77,7 +78,7 @@ fn ids(recovered: &Recovered) -> Vec<LogId> {
     recovered.log.iter().map(|(id, _)| id).collect()
 }
 
-type Found<'a> = (LogId, View<&'a Payload>);
+type ReadEntry<'a> = (LogId, View<&'a Payload>);
 
 fn damaged(recovered: &Recovered) -> Vec<LogId> {
     recovered.log.iter().filter(|(_, payload)| matches!(payload, View::Damaged(_))).map(|(id, _)| id).collect()
@@ -88,7 +89,7 @@ fn loses_nothing(outcome: &Result<Recovered, StoreError>, whole: &Recovered) -> 
     match outcome {
         Err(_) => true,
         Ok(found) => {
-            let same = |(found, whole): (Found<'_>, Found<'_>)| matches!(found.1, View::Damaged(_)) || found.1 == whole.1;
+            let same = |(found, whole): (ReadEntry<'_>, ReadEntry<'_>)| matches!(found.1, View::Damaged(_)) || found.1 == whole.1;
             found.hard_state == whole.hard_state && ids(found) == ids(whole) && found.log.iter().zip(whole.log.iter()).all(same)
         }
     }
@@ -104,9 +105,9 @@ fn steps(content: &[u8], mut step: impl FnMut(&mut Reader, &[u8]) -> Step) -> Ve
         if let Step::Damaged(frame) = &taken {
             reader.skip(frame);
         }
-        let goes_on = matches!(taken, Step::Complete(_) | Step::Damaged(_));
+        let continues = matches!(taken, Step::Complete(_) | Step::Damaged(_));
         steps.push(taken);
-        if !goes_on {
+        if !continues {
             return steps;
         }
     }

@@ -9,7 +9,7 @@ use proptest::prelude::*;
 use squall_raft::store::Options;
 
 use crate::disk::Draws;
-use crate::store::crash::{any_step, go_on, live, options, program, zeroing};
+use crate::store::crash::{any_step, live, options, proceed, program, zeroing};
 use crate::store::model::{Do, Ended, Life, Planted};
 
 /// A store whose process was killed after `after` operations. The page cache holds all its writes. `None` if the program ended
@@ -44,7 +44,8 @@ fn fail_everywhere(options: Options, planted: Planted, program: &[Do], boots: us
             if !fail_boots(&mut life, sync, boots, &mut draws)? {
                 break;
             }
-            go_on(life, &mut draws).map_err(|error| format!("killed after {after}, sync {sync} fails {boots} times: {error}"))?;
+            proceed(life, &mut draws)
+                .map_err(|error| format!("killed after {after}, sync {sync} fails {boots} times: {error}"))?;
         }
     }
     unreachable!("a program ends")
@@ -83,7 +84,7 @@ fn a_power_loss_in_the_recovery_after_a_failed_one_takes_nothing() {
                 let mut again = life.clone();
                 let ended = again.boot(Some(op)).unwrap();
                 again.lose_power(&mut draws);
-                go_on(again, &mut draws).unwrap_or_else(|error| panic!("killed after {after}, sync {sync}, {op}: {error}"));
+                proceed(again, &mut draws).unwrap_or_else(|error| panic!("killed after {after}, sync {sync}, {op}: {error}"));
                 if ended == Ended::Quiet {
                     break;
                 }
@@ -125,7 +126,7 @@ proptest! {
             life.disk.heal();
             if end == 0 { life.lose_power(&mut draws) } else { life.kill() }
         }
-        let lived = go_on(life, &mut draws);
+        let lived = proceed(life, &mut draws);
         prop_assert!(lived.is_ok(), "{lived:?}");
     }
 }

@@ -15,7 +15,8 @@ use squall_raft::process::{DiskOp, FileName, OpId};
 use squall_raft::store::format::{FileHeader, SECTOR_BYTES, SegmentId};
 use squall_raft::store::reader::{Frame, Reader, Step};
 use squall_raft::store::snapshot::SnapshotHeader;
-use squall_raft::store::{Identity, Options, Recovered, StoreEvent, wal::Wal};
+use squall_raft::store::wal::Wal;
+use squall_raft::store::{Identity, Options, Recovered, StoreEvent};
 use squall_raft::types::{BootNumber, ClusterId, Incarnation, IoId, LogId, LogIndex, NodeId, Peer, Term};
 
 use crate::disk::{Disk, Draws};
@@ -126,10 +127,10 @@ fn written_beside(preallocate: bool, snapshot: Bytes) -> Store {
 }
 
 /// An entry's id, and its payload unless that is damaged.
-type Found = (LogId, Option<Payload>);
+type ReadEntry = (LogId, Option<Payload>);
 
 /// The contents of the log that [`written`] creates.
-fn expected() -> (HardState, LogId, Vec<Found>) {
+fn expected() -> (HardState, LogId, Vec<ReadEntry>) {
     let noop = Entry { id: LogId::new(3, 8), payload: Payload::Noop };
     let entries = [command(2, 5, 30), command(3, 6, 1_600), command(3, 7, 600), noop];
     let hard_state = HardState { term: Term(3), vote: Some(NodeId(1)) };
@@ -173,7 +174,7 @@ fn read(name: &str, written: &Files) -> (Recovered, Files) {
     (recovered, store.disk.contents())
 }
 
-fn content(recovered: &Recovered) -> (HardState, LogId, Vec<Found>) {
+fn content(recovered: &Recovered) -> (HardState, LogId, Vec<ReadEntry>) {
     let found = recovered.log.iter().map(|(id, payload)| match payload {
         View::Ready(payload) => (id, Some(payload.clone())),
         View::Damaged(damaged) if damaged == id => (id, None),

@@ -20,7 +20,7 @@ mod golden_folders;
 
 mod inspect;
 
-mod mending;
+mod payload_repair;
 
 mod reading;
 

@@ -5,7 +5,8 @@ use squall_raft::entry::{Entry, HardState, Payload, Persist, StoredEntry};
 use squall_raft::log_view::View;
 use squall_raft::membership::Configuration;
 use squall_raft::process::{DiskOp, DiskReply, OpId};
-use squall_raft::store::{Options, Recovered, StoreEvent, wal::Wal};
+use squall_raft::store::wal::Wal;
+use squall_raft::store::{Options, Recovered, StoreEvent};
 use squall_raft::types::{BootNumber, IoId, LogId, LogIndex, NodeId};
 
 use crate::disk::{Disk, Draws, Lies};
@@ -171,7 +172,7 @@ pub struct Life {
     history: History,
     boot: u32,
     wal: Option<Wal>,
-    under_way: Vec<(OpId, DiskOp)>,
+    in_flight: Vec<(OpId, DiskOp)>,
     next_io: u64,
     unique: u64,
     /// An operation of this boot has failed, so the store may stop.
@@ -192,7 +193,7 @@ impl Life {
             history: History::starting_from(State::default()),
             boot: 0,
             wal: None,
-            under_way: Vec::new(),
+            in_flight: Vec::new(),
             next_io: 0,
             unique: 0,
             has_failed: false,
@@ -209,8 +210,8 @@ impl Life {
         self.boot += 1;
         self.next_io = 0;
         self.has_failed = false;
-        self.under_way.clear();
-        self.wal = Some(Wal::boot(self.options, BootNumber(self.boot), &mut self.under_way));
+        self.in_flight.clear();
+        self.wal = Some(Wal::boot(self.options, BootNumber(self.boot), &mut self.in_flight));
         let lies = self.disk.lies;
         self.disk.lies.sync |= self.planted.no_sync_at_boot;
         let ended = self.settle(crash_at);
@@ -224,10 +225,10 @@ impl Life {
             if self.complete(crash_at)? == Ended::Crashed {
                 return Ok(Ended::Crashed);
             }
-            if self.under_way.is_empty() {
+            if self.in_flight.is_empty() {
                 self.flush();
             }
-            if self.under_way.is_empty() {
+            if self.in_flight.is_empty() {
                 return Ok(Ended::Quiet);
             }
         }
@@ -278,7 +279,7 @@ impl Life {
     /// Kills the process. The page cache survives.
     pub fn kill(&mut self) {
         self.wal = None;
-        self.under_way.clear();
+        self.in_flight.clear();
     }
 
     pub fn lose_power(&mut self, draws: &mut Draws) {
@@ -305,7 +306,7 @@ impl Life {
     pub fn write_unsynced(&mut self) -> Result<(), String> {
         self.flush();
         loop {
-            let (_, what) = self.under_way.first().ok_or("nothing is written")?;
+            let (_, what) = self.in_flight.first().ok_or("nothing is written")?;
             if let Some(write) = half(what).filter(|_| frame_io(what).is_some()) {
                 return self.disk.carry_out(&write).map(|_| ()).map_err(|error| error.to_string());
             }
@@ -349,14 +350,14 @@ impl Life {
 
     fn flush(&mut self) {
         let Some(wal) = &mut self.wal else { return };
-        wal.flush(&mut self.under_way);
+        wal.flush(&mut self.in_flight);
         self.note_frame();
     }
 
     /// Records the last value in the frame that is being written, if there is one. The frame's header names it.
     fn note_frame(&mut self) {
         let is_read = |what: &DiskOp| matches!(what, DiskOp::Read { .. });
-        let mut others = self.under_way.iter().filter(|(_, what)| !is_read(what));
+        let mut others = self.in_flight.iter().filter(|(_, what)| !is_read(what));
         let first = others.next();
         assert!(others.next().is_none(), "one operation at a time, beside what is read");
         let Some(io) = first.and_then(|(_, what)| frame_io(what)) else { return };
@@ -370,11 +371,11 @@ impl Life {
         if crash_at == Some(self.ops) {
             return Ok(Ended::Crashed);
         }
-        if self.under_way.is_empty() {
+        if self.in_flight.is_empty() {
             return Ok(Ended::Quiet);
         }
         // A recovery reads two pieces at once. Either may arrive first.
-        let (op, what) = self.under_way.remove(self.ops % self.under_way.len());
+        let (op, what) = self.in_flight.remove(self.ops % self.in_flight.len());
         if let Some(write) = half(&what) {
             // This operation has a middle state: written but not synced.
             self.ops += 1;
@@ -390,7 +391,7 @@ impl Life {
             return Ok(Ended::Crashed); // the operation is done, but the process never learns of it
         }
         let wal = self.wal.as_mut().expect("running");
-        let event = wal.disk_done(op, result, &mut self.under_way);
+        let event = wal.disk_done(op, result, &mut self.in_flight);
         self.note_frame();
         match event {
             None => {}

@@ -3,7 +3,8 @@
 use bytes::Bytes;
 use squall_raft::entry::{Entry, HardState, Payload, Persist};
 use squall_raft::process::{DiskError, DiskOp, DiskReply, OpId};
-use squall_raft::store::{Identity, Options, Recovered, StoreError, StoreEvent, wal::Wal};
+use squall_raft::store::wal::Wal;
+use squall_raft::store::{Identity, Options, Recovered, StoreError, StoreEvent};
 use squall_raft::types::{BootNumber, IoId, LogId, LogIndex, Term};
 
 use crate::disk::{Disk, Draws};
@@ -26,16 +27,16 @@ fn boot(
     order: Order,
     mut end: impl FnMut(&DiskOp) -> Result<DiskReply, DiskError>,
 ) -> (Wal, StoreEvent) {
-    let mut under_way: Vec<(OpId, DiskOp)> = Vec::new();
-    let mut wal = Wal::boot(options, BootNumber(boot), &mut under_way);
+    let mut in_flight: Vec<(OpId, DiskOp)> = Vec::new();
+    let mut wal = Wal::boot(options, BootNumber(boot), &mut in_flight);
     loop {
-        assert!((1..=3).contains(&under_way.len()), "one piece ahead, and one that was foretold in vain: {under_way:?}");
+        assert!((1..=3).contains(&in_flight.len()), "one piece ahead, and one that was foretold in vain: {in_flight:?}");
         let at = match order {
             Order::AsAsked => 0,
-            Order::Reversed => under_way.len() - 1,
+            Order::Reversed => in_flight.len() - 1,
         };
-        let (op, what) = under_way.remove(at);
-        if let Some(event) = wal.disk_done(op, end(&what), &mut under_way) {
+        let (op, what) = in_flight.remove(at);
+        if let Some(event) = wal.disk_done(op, end(&what), &mut in_flight) {
             return (wal, event);
         }
     }
@@ -51,15 +52,15 @@ fn write(options: Options, sizes: impl IntoIterator<Item = usize>) -> (Disk, Vec
     let mut disk = Disk::default();
     let (mut wal, _) = boot(options, 1, Order::AsAsked, |op| disk.carry_out(op));
     let mut entries = Vec::new();
-    let mut under_way = Vec::new();
+    let mut in_flight = Vec::new();
     for (index, size) in (1..).zip(sizes) {
         let payload = Payload::Command(Bytes::from(vec![u8::try_from(index % 251).expect("small"); size]));
         entries.push(Entry { id: LogId::new(1, index), payload });
         wal.persist(IoId { boot: BootNumber(1), seq: index }, Persist::Append(entries[entries.len() - 1..].into()));
-        wal.flush(&mut under_way);
-        while let Some((op, what)) = under_way.pop() {
-            wal.disk_done(op, disk.carry_out(&what), &mut under_way);
-            wal.flush(&mut under_way);
+        wal.flush(&mut in_flight);
+        while let Some((op, what)) = in_flight.pop() {
+            wal.disk_done(op, disk.carry_out(&what), &mut in_flight);
+            wal.flush(&mut in_flight);
         }
     }
     (disk, entries)
@@ -154,16 +155,16 @@ fn a_long_log_leaves_the_newest_entries_in_memory() {
 fn a_term_that_falls_is_refused() {
     let options = options(64 << 10, 50_000);
     let (mut disk, _) = write(options, [10]);
-    let mut under_way = Vec::new();
+    let mut in_flight = Vec::new();
     let (mut wal, _) = boot(options, 2, Order::AsAsked, |op| disk.carry_out(op));
     let state = Persist::HardState(HardState { term: Term(3), vote: None });
     let fallen = Entry { id: LogId::new(0, 2), payload: Payload::Noop };
     for (seq, what) in (1..).zip([state, Persist::Append([fallen].into())]) {
         wal.persist(IoId { boot: BootNumber(2), seq }, what);
     }
-    wal.flush(&mut under_way);
-    while let Some((op, what)) = under_way.pop() {
-        wal.disk_done(op, disk.carry_out(&what), &mut under_way);
+    wal.flush(&mut in_flight);
+    while let Some((op, what)) = in_flight.pop() {
+        wal.disk_done(op, disk.carry_out(&what), &mut in_flight);
     }
     let (_, event) = boot(options, 3, Order::AsAsked, |op| disk.carry_out(op));
     let StoreEvent::Failed(error) = event else { panic!("found {event:?}") };
@@ -177,17 +178,17 @@ fn purged_segments_are_removed_unless_they_are_being_read() {
         let options = options(4 << 10, 0);
         let (mut disk, _) = write(options, [2_000; 9]);
         let (mut wal, _) = boot(options, 2, Order::AsAsked, |op| disk.carry_out(op));
-        let (mut under_way, mut has_removed) = (Vec::new(), false);
+        let (mut in_flight, mut has_removed) = (Vec::new(), false);
         wal.fetch(LogId::new(1, read));
-        wal.flush(&mut under_way);
+        wal.flush(&mut in_flight);
         wal.publish(IoId { boot: BootNumber(2), seq: 1 }, LogId::new(1, 5), Bytes::new());
-        wal.flush(&mut under_way);
-        while let Some(at) = under_way.iter().position(|(_, what)| !matches!(what, DiskOp::Read { .. })) {
-            let (op, what) = under_way.remove(at);
+        wal.flush(&mut in_flight);
+        while let Some(at) = in_flight.iter().position(|(_, what)| !matches!(what, DiskOp::Read { .. })) {
+            let (op, what) = in_flight.remove(at);
             has_removed |= matches!(what, DiskOp::Remove { .. });
-            wal.disk_done(op, disk.carry_out(&what), &mut under_way);
-            wal.flush(&mut under_way);
+            wal.disk_done(op, disk.carry_out(&what), &mut in_flight);
+            wal.flush(&mut in_flight);
         }
-        assert_eq!((under_way.len(), has_removed), (1, removes), "while entry {read} is read");
+        assert_eq!((in_flight.len(), has_removed), (1, removes), "while entry {read} is read");
     }
 }

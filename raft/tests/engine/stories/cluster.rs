@@ -196,7 +196,7 @@ impl Cluster {
         }
         let node = self.node_mut(id)?;
         node.core.take().ok_or_else(|| format!("node {id} is down, expected it to run"))?;
-        let event = Event::Crashed(id, node.disk.under_way(), node.held.len());
+        let event = Event::Crashed(id, node.disk.in_flight(), node.held.len());
         node.disk.lose_unsynced();
         node.held.clear();
         self.events.push(event);
@@ -332,8 +332,8 @@ impl Cluster {
     pub fn settle(&mut self, among: &[NodeId]) -> Checked {
         for _ in 0..100_000 {
             let inside = |id: NodeId| among.contains(&id);
-            if let Some(node) = self.nodes.iter().find(|node| inside(node.id) && node.disk.under_way() > 0) {
-                self.sync(node.id, node.disk.under_way())?;
+            if let Some(node) = self.nodes.iter().find(|node| inside(node.id) && node.disk.in_flight() > 0) {
+                self.sync(node.id, node.disk.in_flight())?;
                 continue;
             }
             let next = self.network.iter().position(|m| inside(m.envelope.from.node) && inside(m.envelope.to.node));
@@ -379,7 +379,7 @@ impl Cluster {
                 Ok(())
             }
             Effect::Mend { entries } => {
-                self.events.extend(entries.iter().map(|entry| Event::Mending(id, entry.id)));
+                self.events.extend(entries.iter().map(|entry| Event::Repairs(id, entry.id)));
                 Ok(())
             }
             Effect::Proposed { ticket, id: place } => {

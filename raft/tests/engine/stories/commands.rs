@@ -12,9 +12,8 @@ use squall_raft::types::{ClusterId, LogId, LogIndex, NodeId, Peer, Term};
 
 use super::cluster::{Cluster, Setup};
 use super::disk::Disk;
-use super::expectations;
 use super::interpreter::{Shown, Story};
-use super::render;
+use super::{expectations, render};
 
 type Ran = Result<Shown, String>;
 
@@ -259,7 +258,7 @@ fn next(story: &mut Story, words: &[&str]) -> Ran {
 
 fn deliver(story: &mut Story, words: &[&str]) -> Ran {
     let cluster = story.play()?;
-    for (taken, position) in under_way(cluster, words)?.into_iter().enumerate() {
+    for (taken, position) in in_flight(cluster, words)?.into_iter().enumerate() {
         cluster.deliver(position - taken)?;
     }
     Ok(Shown::Events)
@@ -267,7 +266,7 @@ fn deliver(story: &mut Story, words: &[&str]) -> Ran {
 
 fn drop(story: &mut Story, words: &[&str]) -> Ran {
     let cluster = story.play()?;
-    for (taken, position) in under_way(cluster, words)?.into_iter().enumerate() {
+    for (taken, position) in in_flight(cluster, words)?.into_iter().enumerate() {
         cluster.lose(position - taken);
     }
     Ok(Shown::Events)
@@ -275,7 +274,7 @@ fn drop(story: &mut Story, words: &[&str]) -> Ran {
 
 fn duplicate(story: &mut Story, words: &[&str]) -> Ran {
     let cluster = story.play()?;
-    for position in under_way(cluster, words)? {
+    for position in in_flight(cluster, words)? {
         cluster.double(position);
     }
     Ok(Shown::Events)
@@ -285,13 +284,13 @@ fn durable(story: &mut Story, words: &[&str]) -> Ran {
     let cluster = story.play()?;
     if let [id, "first", count] = words {
         let (id, count) = (node(id)?, count_of(count)?);
-        at_most(count, cluster.node(id)?.disk.under_way())?;
+        at_most(count, cluster.node(id)?.disk.in_flight())?;
         cluster.sync(id, count)?;
         return Ok(Shown::Events);
     }
     for who in words {
         for id in some_nodes(cluster, who)? {
-            let writes = cluster.node(id)?.disk.under_way();
+            let writes = cluster.node(id)?.disk.in_flight();
             if *who != "all" && writes == 0 {
                 return Err(format!("node {id} has written nothing"));
             }
@@ -339,7 +338,7 @@ fn crash(story: &mut Story, words: &[&str]) -> Ran {
         _ => return usage("crash NODE [keeping N]"),
     };
     let cluster = story.play()?;
-    at_most(kept, cluster.node(id)?.disk.under_way())?;
+    at_most(kept, cluster.node(id)?.disk.in_flight())?;
     cluster.crash(id, kept)?;
     Ok(Shown::Events)
 }
@@ -373,7 +372,7 @@ fn show(story: &mut Story, words: &[&str]) -> Ran {
 }
 
 /// The positions of the selected messages, ascending.
-fn under_way(cluster: &Cluster, words: &[&str]) -> Result<Vec<usize>, String> {
+fn in_flight(cluster: &Cluster, words: &[&str]) -> Result<Vec<usize>, String> {
     let (link, which) = match words {
         ["all"] => return Ok((0..cluster.network.len()).collect()),
         [link] => (link, "#1"),

@@ -15,28 +15,28 @@ pub struct Disk {
     pub hard: HardState,
     /// The durable log.
     pub log: LogView,
-    under_way: VecDeque<(IoId, Persist)>,
+    in_flight: VecDeque<(IoId, Persist)>,
 }
 
 impl Disk {
     /// A disk on which this state is durable.
     pub const fn holding(hard: HardState, log: LogView) -> Self {
-        Self { hard, log, under_way: VecDeque::new() }
+        Self { hard, log, in_flight: VecDeque::new() }
     }
 
     /// Queues a write without making it durable.
     pub fn write(&mut self, id: IoId, what: Persist) {
-        self.under_way.push_back((id, what));
+        self.in_flight.push_back((id, what));
     }
 
     /// The number of writes that are not durable yet.
-    pub fn under_way(&self) -> usize {
-        self.under_way.len()
+    pub fn in_flight(&self) -> usize {
+        self.in_flight.len()
     }
 
     /// Makes the oldest write durable.
     pub fn sync_next(&mut self) -> Option<(IoId, Persist)> {
-        let (id, what) = self.under_way.pop_front()?;
+        let (id, what) = self.in_flight.pop_front()?;
         match &what {
             Persist::HardState(hard) => self.hard = *hard,
             Persist::Append(entries) => entries.iter().for_each(|entry| _ = self.log.append(entry)),
@@ -47,6 +47,6 @@ impl Disk {
 
     /// Drops the writes that are not durable, as a crash does.
     pub fn lose_unsynced(&mut self) {
-        self.under_way.clear();
+        self.in_flight.clear();
     }
 }

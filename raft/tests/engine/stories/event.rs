@@ -35,7 +35,7 @@ pub enum Event {
     /// A node requests a payload that is only on its disk.
     Wanted(NodeId, LogId),
     /// A node writes a payload that its disk has lost.
-    Mending(NodeId, LogId),
+    Repairs(NodeId, LogId),
     /// A proposal got its place in the log.
     Proposed(NodeId, RequestId, LogId),
     /// A read may be answered once this index is applied.

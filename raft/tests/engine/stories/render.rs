@@ -30,7 +30,7 @@ pub fn event(cluster: &Cluster, event: &Event) -> String {
         Event::Observed(node, what) => format!("{node} {}", observation(what)),
         Event::Members(node, index, new) => format!("{node} has members {} from {index} on", members(new)),
         Event::Wanted(node, id) => format!("{node} wants to read {id} back"),
-        Event::Mending(node, id) => format!("{node} writes the payload of {id} again"),
+        Event::Repairs(node, id) => format!("{node} writes the payload of {id} again"),
         Event::Proposed(node, ticket, id) => format!("{node} gives {} the place {id}", name(ticket)),
         Event::ReadReady(node, ticket, index) => format!("{node} may answer {} at {index}", name(ticket)),
         Event::Campaigning(node, ticket) => format!("{node} obeys {}", name(ticket)),

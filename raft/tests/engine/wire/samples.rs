@@ -314,7 +314,7 @@ fn reply() -> impl Strategy<Value = Reply> {
 /// The content of a greeting is private, so it is made from its bytes.
 fn greeting() -> Body {
     let history = [9, 0, 1, 3, 0x81, 0x80, 0x80, 0x80, 0x08, 5];
-    let founding = [[1, 24, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0].as_slice(), &[0; 5], &1_u64.to_le_bytes()].concat();
-    let bytes = [&[2][..], &history, &[7, 6, 42], &founding, &[1, 41, 99], &[1, 4, 2, 0, 0, 0]].concat();
+    let bootstrap = [[1, 24, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0].as_slice(), &[0; 5], &1_u64.to_le_bytes()].concat();
+    let bytes = [&[2][..], &history, &[7, 6, 42], &bootstrap, &[1, 41, 99], &[1, 4, 2, 0, 0, 0]].concat();
     Body::Greeting { greeting: Greeting::decode(bytes.into()).expect("a greeting").into() }
 }

@@ -107,7 +107,7 @@ struct Running {
     boot: BootNumber,
     disk: Lying,
     wal: Wal,
-    under_way: Vec<(OpId, DiskOp)>,
+    in_flight: Vec<(OpId, DiskOp)>,
     /// Operations that ended in earlier boots.
     before: usize,
     seq: u64,
@@ -170,11 +170,11 @@ impl Life {
 
     fn start(&mut self) -> Result<(), String> {
         let Folder { boot, files } = Folder::open(&self.path).map_err(|error| error.to_string())?;
-        let mut under_way = Vec::new();
-        let wal = Wal::boot(self.options, boot, &mut under_way);
+        let mut in_flight = Vec::new();
+        let wal = Wal::boot(self.options, boot, &mut in_flight);
         let before = self.record.executed.len();
         let disk = Lying::new(files, self.lie, before > 0);
-        self.running = Some(Running { boot, disk, wal, under_way, before, seq: 0 });
+        self.running = Some(Running { boot, disk, wal, in_flight, before, seq: 0 });
         for _ in 0..OPS_MAX {
             if let Some(StoreEvent::Recovered(recovered)) = self.step()? {
                 return self.recovered(recovered);
@@ -194,8 +194,8 @@ impl Life {
     fn kill(&mut self) -> Result<(), String> {
         self.flush();
         let running = self.running.as_mut().expect("running");
-        let under_way = running.under_way.pop();
-        if let Some((_, DiskOp::WriteSync { file, offset, bytes })) = under_way {
+        let in_flight = running.in_flight.pop();
+        if let Some((_, DiskOp::WriteSync { file, offset, bytes })) = in_flight {
             let part = DiskOp::Write { file, offset, bytes: bytes.slice(..bytes.len() * 2 / 3) };
             running.disk.execute(&part).map_err(|error| error.to_string())?;
             // The batch may still be complete, because the missing bytes may be zeros, as in the file.
@@ -213,9 +213,9 @@ impl Life {
         loop {
             self.flush();
             let running = self.running_mut();
-            let Some((op, what)) = running.under_way.pop() else { break };
+            let Some((op, what)) = running.in_flight.pop() else { break };
             let result = running.disk.execute(&what);
-            let event = running.wal.disk_done(op, result, &mut running.under_way);
+            let event = running.wal.disk_done(op, result, &mut running.in_flight);
             if let DiskOp::WriteSync { bytes, .. } = &what
                 && let Some(id) = last_id(bytes)
             {
@@ -249,7 +249,7 @@ impl Life {
     fn settle(&mut self) -> Result<(), String> {
         for _ in 0..OPS_MAX {
             self.step()?;
-            if self.stream.is_empty() && self.running().under_way.is_empty() {
+            if self.stream.is_empty() && self.running().in_flight.is_empty() {
                 return Ok(());
             }
         }
@@ -260,9 +260,9 @@ impl Life {
     fn step(&mut self) -> Result<Option<StoreEvent>, String> {
         self.flush();
         let running = self.running_mut();
-        let Some((op, what)) = running.under_way.pop() else { return Ok(None) };
+        let Some((op, what)) = running.in_flight.pop() else { return Ok(None) };
         let result = running.disk.execute(&what);
-        let event = running.wal.disk_done(op, result, &mut running.under_way);
+        let event = running.wal.disk_done(op, result, &mut running.in_flight);
         match &event {
             Some(StoreEvent::Durable(id)) => self.mark_until(*id, true),
             Some(StoreEvent::Failed(error)) => return Err(format!("the store failed: {error}")),
@@ -273,10 +273,10 @@ impl Life {
 
     fn flush(&mut self) {
         let running = self.running_mut();
-        if running.under_way.is_empty() {
-            running.wal.flush(&mut running.under_way);
+        if running.in_flight.is_empty() {
+            running.wal.flush(&mut running.in_flight);
         }
-        let changes = running.under_way.iter().filter(|(_, what)| !matches!(what, DiskOp::Read { .. })).count();
+        let changes = running.in_flight.iter().filter(|(_, what)| !matches!(what, DiskOp::Read { .. })).count();
         assert!(changes <= 1, "one operation at a time, beside what is read");
     }
 

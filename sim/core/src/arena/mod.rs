@@ -22,7 +22,7 @@ use crate::entropy::Entropy;
 use crate::network::{LinkFaults, LinkWeather, Trap};
 use crate::scenario::Capability;
 #[cfg(madsim)]
-pub use crate::systems::squall::madsim;
+pub use crate::systems::engine::madsim;
 use crate::world::{ClientId, Counters, NodeLook, Nodes, Observer, RequestHandle, Settings, Status, Step};
 
 /// The network traffic of an arena with real connections, summed over all nodes.

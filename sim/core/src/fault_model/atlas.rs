@@ -12,7 +12,7 @@
 //! A detectable fault visibly damages acknowledged data. The intact disks must hold a quorum of every configuration. Those of
 //! witnesses do not count, because they hold only the end of the log.
 //!
-//! A slip is detectable only if other members remember enough (`systems::squall::operator::slips`).
+//! A slip is detectable only if other members remember enough (`systems::engine::operator::operator_errors`).
 //!
 //! The third class is prevented where it would happen, in the power loss and the damage code of [`crate::disk`],
 //! because they know the bytes. This module does the arithmetic of the second class. A pure function. Not here: which

@@ -36,7 +36,7 @@ pub(crate) fn fault_hinders_repair<S: System>(cx: &Context<'_, S>, leader: NodeI
     let is_clear = |from, to| faults.link_faults(from, to) == LinkFaults::default() && faults.link_weather(from, to) == calm;
     let is_linked = faults.are_linked(leader.0, node) && is_clear(leader.0, node) && is_clear(node, leader.0);
     let is_unharmed = faults.is_well(node) && faults.rate_ppm(node) == crate::clock::RATE_PPM_TRUE;
-    faults.any_in_force() && !(cx.healing().core.contains(&leader) && is_unharmed && is_linked)
+    faults.any_in_force() && !(cx.healing().quorum.contains(&leader) && is_unharmed && is_linked)
 }
 
 /// See [`Excuse::RefusedSnapshots`].

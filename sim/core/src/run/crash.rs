@@ -12,14 +12,14 @@ impl<S: System> Run<S> {
     /// Ends a node's process by a power loss or by a kill. Returns false if the process does not run.
     pub(crate) fn crash(&mut self, node: NodeId, power: bool, observer: &mut Watcher<'_, S>) -> bool {
         let action = if power { ArenaAction::PowerLoss(node.0) } else { ArenaAction::Kill(node.0) };
-        self.tell(Notice::ArenaActs(action), observer);
+        self.notify(Notice::ArenaActs(action), observer);
         let mut both = Both::of(&mut self.judge, observer);
         if power { Arena::power_loss(&mut self.arena, node, &mut both) } else { Arena::kill(&mut self.arena, node, &mut both) }
     }
 
     /// Restarts a node.
     pub(crate) fn restart(&mut self, node: NodeId, observer: &mut Watcher<'_, S>) {
-        self.tell(Notice::Starts(node), observer);
+        self.notify(Notice::Starts(node), observer);
         Arena::start(&mut self.arena, node, &mut Both::of(&mut self.judge, observer));
     }
 

@@ -35,14 +35,6 @@ pub mod settings;
 pub mod sight;
 mod tried;
 
-pub use self::clients::{live, subject};
-pub use self::faults::atlas;
-pub use self::options::Options;
-pub use self::phases::{clique, finish};
-pub use self::record::{tape, text};
-pub use self::sight::cluster;
-pub use crate::systems::squall::judge::Judge;
-
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -53,15 +45,21 @@ use squall_raft::types::NodeId;
 use self::alarms::AlarmToken;
 use self::clients::all::Clients;
 use self::clients::{Client, ClientAction, ClientContext, Sources};
+pub use self::clients::{live, subject};
 use self::faults::actions::Outputs;
+pub use self::faults::atlas;
 use self::faults::{Calm, Faults};
 use self::finish::Outcome;
 use self::live::Live;
 use self::options::How;
+pub use self::options::Options;
 use self::phases::liveness::Healing;
 use self::phases::supervisor::Supervisor;
+pub use self::phases::{clique, finish};
+pub use self::record::{tape, text};
 use self::settings::SettingsError;
 use self::sight::Sight;
+pub use self::sight::cluster;
 use self::tried::Tried;
 use crate::arena::{Arena, Watch};
 #[expect(deprecated, reason = "it stays for those who use it")]
@@ -70,6 +68,7 @@ use crate::entropy::Entropy;
 use crate::plan::Plan;
 use crate::scenario::Mark;
 use crate::system::{Abilities, Caught, Described, Hooks, Judging, Notice, RequestOf, Setup, System, Watcher};
+pub use crate::systems::engine::judge::Judge;
 use crate::world::{ClientId, Observer, RequestHandle, Step, World, WorldEvent};
 
 /// How long clients continue after the healing, in largest election timeouts. The upper limit is half of the settle time.
@@ -159,7 +158,7 @@ impl<'a, P: Process, J> Both<'a, P, J> {
 
     /// The event is copied here, so that it takes no memory if nobody watches.
     #[inline(always)]
-    fn tell_other(&mut self, at_ns: u64, number: u64, event: &WorldEvent<'_, P>) {
+    fn notify_watcher(&mut self, at_ns: u64, number: u64, event: &WorldEvent<'_, P>) {
         if self.is_watched {
             self.other.event(at_ns, number, *event);
         }
@@ -171,7 +170,7 @@ impl<P: Process, J: Observer<P>> Observer<P> for Both<'_, P, J> {
     #[inline(always)]
     fn event(&mut self, at_ns: u64, number: u64, event: WorldEvent<'_, P>) {
         self.judge.event(at_ns, number, event);
-        self.tell_other(at_ns, number, &event);
+        self.notify_watcher(at_ns, number, &event);
     }
 }
 
@@ -245,8 +244,8 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             self.start_node(node, observer);
         }
         self.wake(self.plan.safety.0, AlarmToken::SafetyEnds, observer);
-        self.obey(outputs, observer);
-        self.tell(Notice::Began, observer);
+        self.inject(outputs, observer);
+        self.notify(Notice::Began, observer);
         for client in disorder::start_order(self.plan.clients.len()) {
             self.with_client(client, observer, |client, context| client.start(context));
         }
@@ -317,7 +316,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     pub fn step(&mut self, observer: &mut Watcher<'_, S>) {
         let step = self.arena.step(&mut Both::of(&mut self.judge, observer));
         if self.are_hooks_due() {
-            self.tell(Notice::Stepped, observer);
+            self.notify(Notice::Stepped, observer);
         }
         match step {
             Step::Internal => {}
@@ -326,13 +325,13 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             Step::External { token } => self.on_token(token, observer),
             Step::Reply { client, handle, from, reply } => {
                 if (client, handle) == OPERATOR {
-                    self.tell(Notice::Answered(from, &reply), observer);
+                    self.notify(Notice::Answered(from, &reply), observer);
                 }
                 self.with_client(client.0 as usize, observer, |client, context| client.on_reply(handle.0, from, reply, context));
             }
         }
         if self.are_hooks_due() {
-            self.tell(Notice::Acted, observer);
+            self.notify(Notice::Acted, observer);
         }
         self.fire_triggers(observer);
         let of_arena = |arena: &mut A| arena.violation().map(|violation| Caught::by("driver", violation));
@@ -348,7 +347,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         }
         if self.ended.is_some() {
             self.tried.settle(None, &self.judge.sight().disks);
-            self.tell(Notice::Ended, observer);
+            self.notify(Notice::Ended, observer);
         }
         observer.stepped(self.arena.now(), self.arena.events(), &self.arena);
     }
@@ -391,11 +390,11 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
                 self.find_spare_nodes(what);
                 let mut outputs = Outputs::default();
                 self.faults.on_alarm(self.arena.now(), what, &self.judge.sight().cluster, &mut outputs);
-                self.obey(outputs, observer);
+                self.inject(outputs, observer);
             }
             Some(AlarmToken::Late(i)) => self.send_late(i, observer),
             Some(AlarmToken::Supervisor(node)) => self.start_if_down(node, observer),
-            Some(AlarmToken::OfSystem { kind, number }) => self.tell(Notice::Alarm(kind, number), observer),
+            Some(AlarmToken::OfSystem { kind, number }) => self.notify(Notice::Alarm(kind, number), observer),
             // The phase may have ended early, see `Run::end_safety_phase`.
             Some(AlarmToken::SafetyEnds) if self.phase == Phase::Safety => self.heal(observer),
             Some(AlarmToken::WorkEnds) => self.end_work(observer),
@@ -458,9 +457,9 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             }
             ClientAction::Remind { at_ns } => self.wake(at_ns, AlarmToken::Reminder(client.0), observer),
             ClientAction::Accuse { found } => self.fail("answers", Violation::new(Property::Linearizability, found)),
-            ClientAction::LostSession { .. } => self.tell(Notice::ClientActs(&action), observer),
+            ClientAction::LostSession { .. } => self.notify(Notice::ClientActs(&action), observer),
             ClientAction::SendLate { at_ns, to, ref request } => {
-                self.tell(Notice::ClientActs(&action), observer);
+                self.notify(Notice::ClientActs(&action), observer);
                 let i = u32::try_from(self.late.len()).unwrap_or(u32::MAX);
                 self.late.push((client, to, request.clone()));
                 self.wake(at_ns, AlarmToken::Late(i), observer);

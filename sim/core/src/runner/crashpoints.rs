@@ -209,17 +209,17 @@ impl<S: System> Walker<'_, S> {
             return saved.copy.clone().expect("it was cloned");
         }
         let mut run = start(self.plan, self.subject, self.how, &mut ()).expect("the trunk has the same settings");
-        let go_on = |run: &mut Run<S>, events| {
+        let proceed = |run: &mut Run<S>, events| {
             while run.arena().events() < events && !run.is_over() {
                 run.step(&mut ());
             }
         };
         if let Some((events, Point { node, death, .. })) = saved.crashed {
-            go_on(&mut run, events);
+            proceed(&mut run, events);
             run.crash(NodeId(node), death != Death::Killed, &mut ());
             run.restart(NodeId(node), &mut ());
         }
-        go_on(&mut run, saved.events);
+        proceed(&mut run, saved.events);
         run
     }
 

@@ -46,7 +46,7 @@ fn masked(message: &str) -> String {
 fn length(text: &str, first: char) -> usize {
     let end = match first {
         '"' | '`' => text[1..].find(first).map(|at| at + 2),
-        '(' | '[' => behind_bracket(text),
+        '(' | '[' => after_bracket(text),
         _ if first.is_alphanumeric() => text.find(|c: char| !c.is_alphanumeric()),
         _ => Some(first.len_utf8()),
     };
@@ -54,7 +54,7 @@ fn length(text: &str, first: char) -> usize {
 }
 
 /// The place behind the bracket that a text begins with.
-fn behind_bracket(text: &str) -> Option<usize> {
+fn after_bracket(text: &str) -> Option<usize> {
     let mut depth = 0_usize;
     for (at, c) in text.char_indices() {
         match c {

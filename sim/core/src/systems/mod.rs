@@ -1,8 +1,8 @@
-//! Our engine's bare nodes as a system under test ([`squall`]), and the checks for any Raft ([`raft`]).
+//! Our engine's bare nodes as a system under test ([`engine`]), and the checks for any Raft ([`raft`]).
 //!
 //! Not here: the trait that systems implement ([`crate::system`]). Handles are in `squall-handles`, and users' systems in
 //! `squall-harness`.
 
 #[doc(hidden)]
 pub mod raft;
-pub mod squall;
+pub mod engine;

@@ -68,7 +68,7 @@ impl<P: Process> World<P> {
         let (from, to) = (self.nodes[packet.from as usize].id, self.nodes[at].id);
         let message = packet.message;
         self.trace.emit(self.now_ns, observer, WorldEvent::Delivered { from, to, message: &message, sent, copy });
-        self.hand(at, Input::Message { from, message }, observer);
+        self.step_node(at, Input::Message { from, message }, observer);
     }
 
     pub(super) fn deliver_request(&mut self, slot: u32, observer: &mut impl Observer<P>) -> bool {
@@ -99,7 +99,7 @@ impl<P: Process> World<P> {
     fn take_request(&mut self, call: Call<P::Request>, observer: &mut impl Observer<P>) {
         let at = call.node;
         let (id, request) = self.open_request(call, observer);
-        self.hand(at, Input::Request { id, request }, observer);
+        self.step_node(at, Input::Request { id, request }, observer);
     }
 
     fn open_request(&mut self, call: Call<P::Request>, observer: &mut impl Observer<P>) -> (RequestId, P::Request) {
@@ -123,7 +123,7 @@ impl<P: Process> World<P> {
                 next => self.nodes[at].held.push_back(next),
             }
         }
-        self.hand(at, Input::Requests(together), observer);
+        self.step_node(at, Input::Requests(together), observer);
     }
 
     pub(super) fn deliver_reply(&mut self, slot: u32, observer: &mut impl Observer<P>) -> Option<Step<P::Reply>> {
@@ -173,7 +173,7 @@ impl<P: Process> World<P> {
         // Most results are `Done`, and a new `Done` is a single word. Moving the old value would read it in larger pieces
         // than it was just written in, which stalls the processor.
         let result = if matches!(result, Ok(DiskReply::Done)) { Ok(DiskReply::Done) } else { result };
-        self.hand(at, Input::DiskDone { op, result }, observer);
+        self.step_node(at, Input::DiskDone { op, result }, observer);
     }
 
     pub(super) fn timer(&mut self, at: usize, ticket: Ticket, observer: &mut impl Observer<P>) -> bool {
@@ -194,7 +194,7 @@ impl<P: Process> World<P> {
         }
         self.counters.timers += 1;
         self.trace.emit(self.now_ns, observer, WorldEvent::TimerFired { node: node.id, local });
-        self.hand(at, Input::Timer, observer);
+        self.step_node(at, Input::Timer, observer);
         true
     }
 

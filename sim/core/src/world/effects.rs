@@ -20,7 +20,7 @@ use crate::network::{Fate, Passage};
 impl<P: Process> World<P> {
     /// Hands an input to a process and carries out the resulting effects. The node must be up.
     #[inline(always)]
-    pub(super) fn hand(&mut self, at: usize, input: Input<P>, observer: &mut impl Observer<P>) {
+    pub(super) fn step_node(&mut self, at: usize, input: Input<P>, observer: &mut impl Observer<P>) {
         let node = &mut self.nodes[at];
         let now = node.clock.local(self.now_ns);
         if let Some(process) = &mut node.process {

@@ -178,14 +178,14 @@ impl Swarm {
 
 /// The time limit of a call, and the time after which its future is dropped.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Patience {
+pub struct Timeouts {
     /// `None` for the default.
     pub(super) limit_ns: Option<u64>,
     pub(super) drop_ns: Option<u64>,
     pub(super) scale: Scale,
 }
 
-impl Patience {
+impl Timeouts {
     pub fn draw(bits: u64, scale: Scale) -> Self {
         let sampler = &mut Sampler(bits);
         let span_ns = Some(if sampler.one_in(16) { 0 } else { scale.ns(sampler.span_ns()) });

@@ -11,10 +11,10 @@ use squall_raft::{ClusterClient, Consistency, Done, Failure, LogIndex, NodeId, S
 
 use super::draw::Swarm;
 use super::methods::{Method, Promise};
-use super::reports::{Found, Invocation, Return};
-use super::{Cluster, Patience, Report, Sampler, Scale};
+use super::reports::{Invocation, Return, Success};
+use super::{Cluster, Report, Sampler, Scale, Timeouts};
 use crate::host::Sim;
-use crate::life::ENTRANCE;
+use crate::operator::ENTRANCE;
 use crate::service::{Member, Service, Via};
 use crate::store::{Checked, Command, Stores, Verb};
 
@@ -67,7 +67,7 @@ impl Callee {
             } else {
                 Reading::Round
             },
-            patience: Patience::draw(sampler.next(), self.scale),
+            timeout: Timeouts::draw(sampler.next(), self.scale),
         }
     }
 
@@ -91,12 +91,12 @@ impl Callee {
             Report::Invoked(Arc::clone(&call)).send(&self.env);
             let mut result = {
                 let work = pin!(self.dispatch(&call));
-                let work = pin!(call.patience.run(&self.env, work));
+                let work = pin!(call.timeout.run(&self.env, work));
                 // These limits count for each member, or only while nothing advances.
                 let has_limit = !matches!(call.method, Method::Statuses | Method::StatusesAt | Method::Backup);
-                if has_limit { call.patience.timed(&self.env, &call, work).await } else { work.await }
+                if has_limit { call.timeout.timed(&self.env, &call, work).await } else { work.await }
             };
-            if let Some(Ok(Found { answer: Some(answer), text, .. })) = &mut result {
+            if let Some(Ok(Success { answer: Some(answer), text, .. })) = &mut result {
                 *text = self.service.answer_text(answer.clone(), call.promise().is_read());
             }
             let (took_ns, end) = (self.env.now().0 - began.0, self.member().and_then(|member| member.client().err()));
@@ -106,8 +106,8 @@ impl Callee {
         })
     }
 
-    async fn dispatch(&self, call: &Invocation) -> Result<Found, Failure> {
-        let limit = call.patience.limit_ns.map(|_| call.patience.limit());
+    async fn dispatch(&self, call: &Invocation) -> Result<Success, Failure> {
+        let limit = call.timeout.limit_ns.map(|_| call.timeout.limit());
         let client = match &self.via {
             Via::Member(member) if call.method.is_of_handle() => {
                 return on_handle(limit.map_or_else(|| member.clone(), |limit| member.within(limit)), call).await;
@@ -119,9 +119,9 @@ impl Callee {
     }
 }
 
-async fn on_handle(raft: Member, call: &Invocation) -> Result<Found, Failure> {
+async fn on_handle(raft: Member, call: &Invocation) -> Result<Success, Failure> {
     let (bytes, index) = (call.bytes.clone(), LogIndex(call.index));
-    let look = move |machine: &AnyMachine| Found { state: Stores.state_text(machine), ..answer(machine.query(&bytes)) };
+    let look = move |machine: &AnyMachine| Success { state: Stores.state_text(machine), ..answer(machine.query(&bytes)) };
     match call.method {
         Method::Apply | Method::AsLeaderOf | Method::WithoutForwarding => {
             let raft = if call.method == Method::WithoutForwarding { raft.without_forwarding() } else { raft };
@@ -137,7 +137,7 @@ async fn on_handle(raft: Member, call: &Invocation) -> Result<Found, Failure> {
         Method::WaitForLeader => raft.wait_for_leader().await.map(node),
         Method::WaitApplied => raft.wait_applied(index).await.map(at),
         Method::Status => Ok(statuses(vec![raft.status()])),
-        Method::Members => raft.members().await.map(|members| Found { members, ..Found::default() }),
+        Method::Members => raft.members().await.map(|members| Success { members, ..Success::default() }),
         Method::HandOver => raft.hand_over().await.map(node),
         Method::HandOverTo => raft.hand_over_to(call.who).await.map(node),
         Method::Campaign => raft.campaign().await.map(nothing),
@@ -146,7 +146,7 @@ async fn on_handle(raft: Member, call: &Invocation) -> Result<Found, Failure> {
     }
 }
 
-async fn on_client(client: ClusterClient<Sim>, call: &Invocation) -> Result<Found, Failure> {
+async fn on_client(client: ClusterClient<Sim>, call: &Invocation) -> Result<Success, Failure> {
     let (bytes, index) = (call.bytes.clone(), LogIndex(call.index));
     match call.method {
         Method::ClientApply => client.apply::<Checked>(bytes).await.map(done),
@@ -169,13 +169,13 @@ async fn on_client(client: ClusterClient<Sim>, call: &Invocation) -> Result<Foun
             Ok(statuses(all.into_iter().flat_map(|(_, status)| status).collect()))
         }
         Method::Leader => Ok(client.leader().map(node).unwrap_or_default()),
-        Method::Troubles => Ok(Found { nodes: client.troubles().keys().copied().collect(), ..Found::default() }),
-        Method::ClientMembers => client.members().await.map(|members| Found { members, ..Found::default() }),
+        Method::Troubles => Ok(Success { nodes: client.troubles().keys().copied().collect(), ..Success::default() }),
+        Method::ClientMembers => client.members().await.map(|members| Success { members, ..Success::default() }),
         Method::ClientHandOver => client.hand_over().await.map(node),
         Method::ClientHandOverTo => client.hand_over_to(call.who).await.map(node),
         Method::ClientCampaign => client.campaign(call.who).await.map(nothing),
         Method::ClientSnapshot => client.snapshot(call.who).await.map(snapshot),
-        Method::Backup => fetch_backup(&client).await.map(|(index, backup)| Found { backup, ..at(index) }),
+        Method::Backup => fetch_backup(&client).await.map(|(index, backup)| Success { backup, ..at(index) }),
         other => unreachable!("{} has no arm", other.row().name),
     }
 }
@@ -189,35 +189,35 @@ pub async fn fetch_backup(client: &ClusterClient<Sim>) -> Result<(LogIndex, Vec<
     Ok((backup.index(), all))
 }
 
-fn nothing((): ()) -> Found {
-    Found::default()
+fn nothing((): ()) -> Success {
+    Success::default()
 }
 
-fn at(index: LogIndex) -> Found {
-    Found { index: Some(index.0), ..Found::default() }
+fn at(index: LogIndex) -> Success {
+    Success { index: Some(index.0), ..Success::default() }
 }
 
-fn answer(answer: Bytes) -> Found {
-    Found { answer: Some(answer), ..Found::default() }
+fn answer(answer: Bytes) -> Success {
+    Success { answer: Some(answer), ..Success::default() }
 }
 
-fn answer_at((index, answer): (LogIndex, Bytes)) -> Found {
-    Found { answer: Some(answer), ..at(index) }
+fn answer_at((index, answer): (LogIndex, Bytes)) -> Success {
+    Success { answer: Some(answer), ..at(index) }
 }
 
-fn done(done: Done<Bytes>) -> Found {
+fn done(done: Done<Bytes>) -> Success {
     answer_at((done.index, done.answer))
 }
 
-fn node(node: NodeId) -> Found {
-    Found { nodes: vec![node], ..Found::default() }
+fn node(node: NodeId) -> Success {
+    Success { nodes: vec![node], ..Success::default() }
 }
 
-fn statuses(statuses: Vec<Status>) -> Found {
-    Found { statuses, ..Found::default() }
+fn statuses(statuses: Vec<Status>) -> Success {
+    Success { statuses, ..Success::default() }
 }
 
-fn snapshot(snapshot: Snapshot) -> Found {
+fn snapshot(snapshot: Snapshot) -> Success {
     let (Snapshot::Taken(index) | Snapshot::NothingNew(index)) = snapshot else { unreachable!("{snapshot:?} has no arm") };
     at(index)
 }

@@ -131,9 +131,9 @@ mod tests {
     const ELSEWHERE: &[(&str, &str, &str)] = &[
         ("Raft", "within client id leadership observe ended stats address", "calls"),
         ("Raft", "builder env", "store"),
-        ("Raft", "add add_learner remove replace change shutdown", "life"),
+        ("Raft", "add add_learner remove replace change shutdown", "operator"),
         ("ClusterClient", "connect new with_connections within reading env", "calls"),
-        ("ClusterClient", "connect_as_operator add add_learner remove replace change", "life"),
+        ("ClusterClient", "connect_as_operator add add_learner remove replace change", "operator"),
     ];
 
     /// The calls that bundled scenarios never make, with the reason.

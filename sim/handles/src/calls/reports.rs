@@ -12,12 +12,12 @@ use squall_raft::status::Member;
 use squall_raft::{Applying, Failure, Leadership, NodeId, Status, Term};
 
 use super::methods::{Method, Promise};
-use super::{Cluster, Patience, Sampler};
+use super::{Cluster, Sampler, Timeouts};
 use crate::host::Sim;
 use crate::report;
 use crate::scenario::Nanos;
 use crate::service::Work;
-use crate::systems::squall::words::OWN_WORDS;
+use crate::systems::engine::words::OWN_WORDS;
 
 /// A planned operation on its way to the process that carries it out.
 #[derive(Clone, Debug)]
@@ -76,12 +76,12 @@ pub struct Invocation {
     /// The term that its member must lead.
     pub term: Option<Term>,
     pub reading: Reading,
-    pub patience: Patience,
+    pub timeout: Timeouts,
 }
 
 /// The result of a call that has succeeded. Each method has some of the parts.
 #[derive(Debug, Default)]
-pub struct Found {
+pub struct Success {
     pub index: Option<u64>,
     pub answer: Option<Bytes>,
     /// The text of the answer.
@@ -98,7 +98,7 @@ pub struct Found {
 pub struct Return {
     pub call: Arc<Invocation>,
     /// `None` if the future was dropped.
-    pub result: Option<Result<Found, Failure>>,
+    pub result: Option<Result<Success, Failure>>,
     /// By the clock of its machine.
     pub took_ns: u64,
     /// The reason why the member at which it was made has ended, if it has.
@@ -156,7 +156,7 @@ impl Return {
         self.call.promise() == Promise::Backup && self.failure() == Some(&Failure::Refused(Refused::NoSnapshot))
     }
 
-    pub fn found(&self) -> Option<&Found> {
+    pub fn found(&self) -> Option<&Success> {
         self.result.as_ref()?.as_ref().ok()
     }
 
@@ -202,7 +202,7 @@ impl fmt::Display for Invocation {
             Reading::AnyMember => " at any member",
             _ => "",
         })?;
-        self.patience.limit_ns.iter().try_for_each(|ns| write!(f, " within {}", Nanos(*ns)))
+        self.timeout.limit_ns.iter().try_for_each(|ns| write!(f, " within {}", Nanos(*ns)))
     }
 }
 

@@ -15,9 +15,9 @@ use squall_raft::{ClusterClient, Failure, Status};
 use super::draw::Swarm;
 use super::making::Callee;
 use super::methods::{Method, Promise};
-use super::reports::{Found, Invocation, Planned};
-use super::{Call, MS, Patience, Reply, Sampler, Scale};
-use crate::life::ENTRANCE;
+use super::reports::{Invocation, Planned, Success};
+use super::{Call, MS, Reply, Sampler, Scale, Timeouts};
+use crate::operator::ENTRANCE;
 use crate::process;
 use crate::service::{Via, Work};
 
@@ -52,10 +52,10 @@ pub async fn answer(local: Rc<process::Local>, Call(planned): Call) -> Reply {
     if service.is_built_in() && sampler.one_in(callee.swarm.rarity) {
         callee.make_further(index, sampler, &|promise| !planned.is_healed || promise != Promise::HandOver);
     }
-    if let Some(Found { answer: Some(answer), text, .. }) = end.found() {
+    if let Some(Success { answer: Some(answer), text, .. }) = end.found() {
         return Reply::Done { answer: answer.clone(), text: text.clone(), index };
     }
-    if end.took_ns < call.patience.drop_ns.unwrap_or(call.patience.in_ns()) {
+    if end.took_ns < call.timeout.drop_ns.unwrap_or(call.timeout.in_ns()) {
         local.env.sleep(callee.scale.ns(PAUSE_NS)).await;
     }
     match end.failure() {
@@ -68,10 +68,10 @@ pub async fn answer(local: Rc<process::Local>, Call(planned): Call) -> Reply {
 /// Draws the call of an operation. A user's service gets the plain ones, which tell their index.
 fn invocation(callee: &Callee, planned: &Planned, sampler: &mut Sampler) -> Invocation {
     let is_query = matches!(planned.work, Work::Query(_));
-    let patience = Patience { limit_ns: Some(planned.wait_ns), drop_ns: None, scale: callee.scale };
+    let timeout = Timeouts { limit_ns: Some(planned.wait_ns), drop_ns: None, scale: callee.scale };
     if !callee.service.is_built_in() {
         let call = callee.invocation(if is_query { Method::QueryAt } else { Method::CommandAt }, 0, sampler);
-        return Invocation { reading: if call.relies_on_lease() { Reading::Round } else { call.reading }, patience, ..call };
+        return Invocation { reading: if call.relies_on_lease() { Reading::Round } else { call.reading }, timeout, ..call };
     }
     let method = sampler.method(callee.member().is_some(), &|promise| match (is_query, planned.is_healed) {
         (false, _) => promise == Promise::Command,
@@ -81,7 +81,7 @@ fn invocation(callee: &Callee, planned: &Planned, sampler: &mut Sampler) -> Invo
     // A planned operation must be able to succeed at any member.
     let method = if method.is_fenced() { Method::Apply } else { method };
     let call = callee.invocation(method, planned.index, sampler);
-    Invocation { index: planned.index, patience: if planned.is_healed { patience } else { call.patience }, ..call }
+    Invocation { index: planned.index, timeout: if planned.is_healed { timeout } else { call.timeout }, ..call }
 }
 
 /// The callee of a client. One that follows the members is kept after failures, because it must recover by itself.

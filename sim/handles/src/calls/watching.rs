@@ -15,13 +15,13 @@ use squall_raft::{Event, Failure, Leadership, LogIndex, NodeId, Overflow, Status
 use super::making::Callee;
 use super::methods::{Method, Promise};
 use super::{MS, Report, Sampler};
-use crate::life::Symptom;
+use crate::operator::Symptom;
 use crate::process::Local;
 use crate::service::{Member, Via};
 use crate::store::{Command, Verb};
 
 /// Works until the member has ended.
-pub async fn beside(local: Rc<Local>) {
+pub async fn in_background(local: Rc<Local>) {
     let Some(member) = local.member().filter(|_| local.config.service.is_built_in()) else { return };
     if at_once(member.ended()).is_some() {
         // It has halted in the last step of its start, so an observer would come too late.

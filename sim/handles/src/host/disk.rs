@@ -7,7 +7,8 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use squall_raft::process::{DiskError, DiskOp, DiskReply};
 use squall_raft::server::files::Disk;
@@ -69,8 +70,8 @@ impl Folder {
         Ok(())
     }
 
-    pub(super) async fn execute(&self, op: DiskOp, is_beside: bool) -> DiskResult {
-        if is_beside && self.host.draw(Draw::Disk).is_multiple_of(LATE_ONE_IN) {
+    pub(super) async fn execute(&self, op: DiskOp, is_for_snapshots: bool) -> DiskResult {
+        if is_for_snapshots && self.host.draw(Draw::Disk).is_multiple_of(LATE_ONE_IN) {
             self.host.sleep(below(self.host.draw(Draw::Disk), LATE_NS_MAX)).await;
         }
         if self.given.takes(&op) { Box::pin(self.at_snapshot_store(op)).await } else { self.at_disk(op).await }

@@ -43,7 +43,7 @@ struct View {
     host: Arc<Host>,
     folder: Arc<Folder>,
     /// True for the queue of snapshots.
-    is_beside: bool,
+    is_for_snapshots: bool,
     apply_time_ns: (u64, u64),
     join_failure: Arc<OnceLock<JoinFailure>>,
 }
@@ -53,7 +53,7 @@ impl Sim {
         Self(Arc::new(View {
             folder: Folder::new(Arc::clone(&host), Mounted::default()).into(),
             host,
-            is_beside: false,
+            is_for_snapshots: false,
             apply_time_ns: (0, 0),
             join_failure: Arc::default(),
         }))
@@ -195,11 +195,11 @@ impl Env for Sim {
     }
 
     fn disk(&self, op: DiskOp) -> impl Future<Output = DiskResult> + Send {
-        self.0.folder.execute(op, self.0.is_beside)
+        self.0.folder.execute(op, self.0.is_for_snapshots)
     }
 
     fn disk_beside(&self) -> Option<Self> {
-        Some(self.clone().with(|view| view.is_beside = true))
+        Some(self.clone().with(|view| view.is_for_snapshots = true))
     }
 
     fn has_log_store(&self) -> bool {

@@ -24,7 +24,8 @@ mod stores;
 #[cfg(test)]
 mod tests;
 
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use squall_raft::process::{Boot, DiskError, DiskOp, DiskReply, OpId};
@@ -37,7 +38,7 @@ pub use self::env::Sim;
 pub use self::packet::Packet;
 use self::sockets::{Port, Sockets};
 use self::stream::End;
-use self::tasks::{Executor, Order};
+use self::tasks::{Executor, TaskRequest};
 use super::Own;
 use crate::entropy::v1::mix;
 
@@ -92,7 +93,7 @@ struct Host {
     /// True if `orders` is not empty. It saves a lock after each poll.
     has_orders: AtomicBool,
     /// `None` once the process has ended.
-    orders: Mutex<Option<Vec<Order>>>,
+    orders: Mutex<Option<Vec<TaskRequest>>>,
     spawned: AtomicU64,
     outputs: Mutex<Vec<Queued>>,
     ports: Mutex<Vec<Port>>,

@@ -10,7 +10,7 @@ use squall_raft::process::{Label, Lane, MessageLabel};
 use squall_raft::server::codec::{Incoming, Limits, Receiver};
 
 use super::stream::End;
-use crate::systems::squall::words::{Answered, Payloads, Requested};
+use {crate::systems::engine::words::Answered, crate::systems::engine::words::Payloads, crate::systems::engine::words::Requested};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {

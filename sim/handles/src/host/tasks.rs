@@ -7,7 +7,8 @@
 
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, Wake, Waker};
 
 use squall_raft::server::env;
@@ -24,7 +25,7 @@ type LocalFuture = Pin<Box<dyn Future<Output = ()>>>;
 type SendFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// A task's request to the executor, with the number of the task that it concerns.
-pub(super) enum Order {
+pub(super) enum TaskRequest {
     Spawn(u64, SendFuture),
     Abort(u64),
 }
@@ -39,7 +40,7 @@ pub(super) struct Executor {
     /// One bit for each slot.
     ready: Vec<Arc<AtomicU64>>,
     /// Spare memory for the orders.
-    orders: Vec<Order>,
+    orders: Vec<TaskRequest>,
 }
 
 /// The place of a task. Later tasks reuse it with its waker, because a needless poll does no harm.
@@ -103,8 +104,8 @@ impl Executor {
             let mut orders = lock(&host.orders).replace(std::mem::take(&mut self.orders)).unwrap_or_default();
             for order in orders.drain(..) {
                 match order {
-                    Order::Spawn(number, future) => self.add(number, future),
-                    Order::Abort(number) => {
+                    TaskRequest::Spawn(number, future) => self.add(number, future),
+                    TaskRequest::Abort(number) => {
                         self.slots.iter().position(|slot| slot.number == number).into_iter().for_each(|at| self.end(at));
                     }
                 }
@@ -141,11 +142,11 @@ impl Executor {
 impl Host {
     pub(super) fn spawn(self: &Arc<Self>, future: SendFuture) -> Task {
         let number = count(&self.spawned);
-        self.order(Order::Spawn(number, future));
+        self.order(TaskRequest::Spawn(number, future));
         Task { host: Arc::clone(self), number }
     }
 
-    fn order(&self, order: Order) {
+    fn order(&self, order: TaskRequest) {
         if let Some(orders) = &mut *lock(&self.orders) {
             orders.push(order);
             self.has_orders.store(true, Relaxed);
@@ -169,7 +170,7 @@ pub struct Task {
 
 impl env::Task for Task {
     fn abort(&self) {
-        self.host.order(Order::Abort(self.number));
+        self.host.order(TaskRequest::Abort(self.number));
     }
 }
 

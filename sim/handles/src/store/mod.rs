@@ -23,7 +23,7 @@ use self::machine::{Answer, Brief, State, Store};
 pub use self::machine::{Command, Odd, Verb, long_bytes};
 use super::calls::Sampler;
 use super::host::Sim;
-use super::life::Symptom;
+use crate::operator::Symptom;
 use super::service::{Broken, Member, Reference, Script, Service, Start, Task, Work};
 use crate::plan;
 use crate::run::clients::kv;

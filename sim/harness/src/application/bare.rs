@@ -19,7 +19,7 @@ use crate::handle::calls::Spec;
 use crate::plan::Operation;
 use crate::run::clients::log_order::{LogJudge, Placed, Wrong};
 use crate::run::subject::{Ask, Subject};
-use crate::systems::squall::words::OwnWords;
+use crate::systems::engine::words::OwnWords;
 
 #[derive(Clone)]
 pub(super) struct Bare {

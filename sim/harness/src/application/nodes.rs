@@ -17,7 +17,7 @@ const DEPLOY: &str = "handles";
 const COMMON_MARKS: [Mark; 4] = [Mark::LeaderChanged, Mark::LeaderKilled, Mark::SnapshotTaken, Mark::LogPurged];
 
 /// A new cluster on a calm network has its voters after so many of its longest election timeouts.
-const FOUNDING_TIMEOUTS: u64 = 3;
+const BOOTSTRAP_TIMEOUTS: u64 = 3;
 
 /// The random stream for the times of an upgrade. No client has it.
 const UPGRADE_STREAM: u64 = 1 << 31;
@@ -30,7 +30,7 @@ pub(super) fn has_handles(plan: &Plan) -> bool {
 pub(super) fn choose(plan: &mut Plan, scenario: &Scenario, app: &App) {
     let is_script = scenario.script().is_some();
     if !has_handles(plan) && !is_script && (app.needs_handles() || !app.is_bare && !needs_bare_nodes(plan)) {
-        leave_time_to_found(plan);
+        leave_time_to_bootstrap(plan);
         add(plan, DEPLOY, 0, What::deploy());
     }
     // That client does not tell the session of a command, so a command without an answer could not be found in the log.
@@ -45,9 +45,9 @@ pub(super) fn choose(plan: &mut Plan, scenario: &Scenario, app: &App) {
 }
 
 /// Delays a plan whose faults, or most of whose operations, would meet no cluster yet.
-fn leave_time_to_found(plan: &mut Plan) {
+fn leave_time_to_bootstrap(plan: &mut Plan) {
     let times = plan.faults.iter().filter_map(|fault| if let When::At(at) = fault.when { Some(at.0) } else { None });
-    let ready_ns = plan.engine.election_timeout.high.0.saturating_mul(FOUNDING_TIMEOUTS);
+    let ready_ns = plan.engine.election_timeout.high.0.saturating_mul(BOOTSTRAP_TIMEOUTS);
     let delay_ns =
         ready_ns.saturating_sub(times.fold(plan.safety.0 / 2, u64::min)).min(SAFETY_MAX.0.saturating_sub(plan.safety.0));
     plan.safety.0 += delay_ns;
@@ -64,7 +64,7 @@ fn leave_time_to_found(plan: &mut Plan) {
 }
 
 /// Returns whether a start is part of a plain founding. That skips the wait for an earlier cluster, which would take a second.
-pub(super) fn founds_at_once(start: &Start<'_>) -> bool {
+pub(super) fn bootstraps_at_once(start: &Start<'_>) -> bool {
     let plain = What::deploy();
     start.boot.0 == 1 && start.config.plan.faults.iter().any(|fault| fault.what == plain)
 }

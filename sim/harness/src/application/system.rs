@@ -31,7 +31,7 @@ use crate::runner::system::{AnySystem, Named};
 use crate::runner::verdict::Failure;
 use crate::scenario::{Invalid, Path, ScenarioError, Source};
 use crate::system::{Cause, Symptom};
-use crate::systems::squall::words::OWN_WORDS;
+use crate::systems::engine::words::OWN_WORDS;
 
 const USE_THE_ENV: &str =
     "take time, tasks and randomness from `raft.env()`, use `select!` with `biased;`, and sort what a hash map gives";

@@ -13,9 +13,8 @@ use squall_raft::types::{LogIndex, Term};
 use squall_raft::{Applying, BuildError, Raft, StateMachine};
 
 use super::commands::{Commands, Drawn};
-use super::lock;
-use super::nodes::founds_at_once;
-use super::value;
+use super::nodes::bootstraps_at_once;
+use super::{lock, value};
 use crate::disk::Volume;
 use crate::handle::host::Sim;
 use crate::handle::service::{Broken, Member, Start, Task};
@@ -172,7 +171,7 @@ impl<M: Testable> Code for Rules<M> {
     }
 
     fn start<'a>(&self, start: Start<'a>, volume: Volume, wrap: Wrap) -> Task<'a, Result<Member, BuildError>> {
-        let builder = Raft::<M>::builder_with("", &self.name, self.opened(volume)).at_new_address(founds_at_once(&start));
+        let builder = Raft::<M>::builder_with("", &self.name, self.opened(volume)).at_new_address(bootstraps_at_once(&start));
         Box::pin(start.of(builder.wrap(wrap)))
     }
 

@@ -43,10 +43,10 @@ pub(super) fn hold(protocol: &OwnProtocol, cx: &mut Context<'_, OwnProtocol>) ->
 
 /// The name of the first rule that does not hold now, and the reason.
 fn first_broken<'a>(protocol: &'a OwnProtocol, cx: &Context<'_, OwnProtocol>) -> Option<(&'a str, String)> {
-    let (calls, core, mut broken) = (calls(cx.clients), &cx.healing().core, None);
-    with_nodes(cx, &|node| core.contains(&NodeId(node)), &mut |nodes| {
+    let (calls, quorum, mut broken) = (calls(cx.clients), &cx.healing().quorum, None);
+    with_nodes(cx, &|node| quorum.contains(&NodeId(node)), &mut |nodes| {
         broken = protocol.rules.eventually.iter().find_map(|(name, holds)| {
-            let why = match nodes.len() == core.len() {
+            let why = match nodes.len() == quorum.len() {
                 true => protocol.guard.call("in a rule of `eventually`", || holds(nodes, &calls)).err()?,
                 false => "a healthy node has not started".to_owned(),
             };

@@ -24,7 +24,7 @@ pub use squall_raft::observation::RoleKind;
 
 pub use self::ids::Ids;
 pub use self::io::Io;
-pub use self::raft::orders::Order;
+pub use self::raft::admin_requests::Order;
 pub use self::raft::reports::Reports;
 pub use self::requests::{Requests, Serves};
 pub use self::rules::{Call, Rules};

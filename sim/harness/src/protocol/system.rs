@@ -20,7 +20,7 @@ use super::node::{Config, Host};
 use super::raft::judge::RaftJudge;
 use super::raft::outages::{self, Outage};
 use super::raft::renewals::{self, Renewal};
-use super::raft::{demands, orders};
+use super::raft::{admin_requests, demands};
 use super::requests::AnyRequests;
 use super::rules::{Answers, Rules};
 use super::{Capability, model};
@@ -233,8 +233,8 @@ impl Hooks<Self> for OwnProtocol {
             }
             Notice::FaultBegins(what, nodes) => cx.judge.outage.fault_began(what, nodes),
             Notice::Inject(SystemAction::Wipe { node, fault }) => renewals::begin(cx, node, fault),
-            Notice::Alarm(..) => renewals::go_on(self, cx),
-            Notice::Inject(SystemAction::AdminRequest { fault, to, order }) => orders::give(self, cx, (fault, to, order)),
+            Notice::Alarm(..) => renewals::proceed(self, cx),
+            Notice::Inject(SystemAction::AdminRequest { fault, to, order }) => admin_requests::give(self, cx, (fault, to, order)),
             Notice::Answered(_, &Reply::Order { fault, has_begun }) => {
                 cx.tried(fault, has_begun);
                 cx.judge.sight.marks.hit_if(!has_begun, Mark::OrderRefused);
@@ -266,7 +266,7 @@ impl Hooks<Self> for OwnProtocol {
         }
         if is_raft && cx.now_ns() >= cx.healing().quiet_at_ns {
             // A change of the members may have left the quorum to nodes that stay down.
-            cx.core_or_end(self);
+            cx.quorum_or_end(self);
             // An engine that waits for its disk may lose its leader at each slow operation.
             cx.end_slow_operations();
             demands::retire_former_members(cx);

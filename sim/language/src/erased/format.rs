@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::de::{self, DeserializeSeed, Deserializer, IgnoredAny, Unexpected, VariantAccess as _, Visitor};
 
-use super::{Ask, Found, Reader, Seed, Shape, Take};
+use super::{Ask, Parsed, Reader, Seed, Shape, Take};
 
 /// Lets a seed read from a deserializer.
 pub(super) fn lend<'de, D: Deserializer<'de>>(deserializer: D, seed: Seed<'_>) -> Result<(), D::Error> {
@@ -78,7 +78,7 @@ struct AnyVisitor<'a>(&'a mut dyn Take);
 macro_rules! plain {
     ($($method:ident($($value:ident: $type:ty)?) $found:ident,)*) => {$(
         fn $method<E: de::Error>(self $(, $value: $type)?) -> Result<(), E> {
-            self.0.take(Found::$found $(($value))?).map_err(of_format)
+            self.0.take(Parsed::$found $(($value))?).map_err(of_format)
         }
     )*};
 }
@@ -100,22 +100,22 @@ impl<'de> Visitor<'de> for AnyVisitor<'_> {
     }
 
     fn visit_some<D: Deserializer<'de>>(self, inner: D) -> Result<(), D::Error> {
-        lend(inner, &mut |reader| self.0.take(Found::Some(reader)))
+        lend(inner, &mut |reader| self.0.take(Parsed::Some(reader)))
     }
 
     fn visit_newtype_struct<D: Deserializer<'de>>(self, inner: D) -> Result<(), D::Error> {
-        lend(inner, &mut |reader| self.0.take(Found::Newtype(reader)))
+        lend(inner, &mut |reader| self.0.take(Parsed::Newtype(reader)))
     }
 
     fn visit_seq<A: de::SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
-        serve(&mut |reader| self.0.take(Found::Seq(reader)), &mut |ask| match ask {
+        serve(&mut |reader| self.0.take(Parsed::Seq(reader)), &mut |ask| match ask {
             Ask::Next(seed) => list.next_element_seed(AnySeed(seed)).map(drop),
             _ => unreachable!("a list is asked for elements"),
         })
     }
 
     fn visit_map<A: de::MapAccess<'de>>(self, mut map: A) -> Result<(), A::Error> {
-        serve(&mut |reader| self.0.take(Found::Map(reader)), &mut |ask| match ask {
+        serve(&mut |reader| self.0.take(Parsed::Map(reader)), &mut |ask| match ask {
             Ask::Next(seed) => map.next_key_seed(AnySeed(seed)).map(drop),
             Ask::Inner(seed) => map.next_value_seed(AnySeed(seed)),
             _ => unreachable!("a map is asked for keys and values"),
@@ -124,7 +124,7 @@ impl<'de> Visitor<'de> for AnyVisitor<'_> {
 
     fn visit_enum<A: de::EnumAccess<'de>>(self, name: A) -> Result<(), A::Error> {
         let (mut name, mut rest) = (Some(name), None::<A::Variant>);
-        serve(&mut |reader| self.0.take(Found::Enum(reader)), &mut |ask| match (name.take(), rest.take(), ask) {
+        serve(&mut |reader| self.0.take(Parsed::Enum(reader)), &mut |ask| match (name.take(), rest.take(), ask) {
             (Some(name), _, Ask::Next(seed)) => name.variant_seed(AnySeed(seed)).map(|((), variant)| rest = Some(variant)),
             (_, Some(rest), Ask::Skip) => rest.unit_variant(),
             (_, Some(rest), Ask::Inner(seed)) => rest.newtype_variant_seed(AnySeed(seed)),

@@ -70,7 +70,7 @@ enum Shape {
 }
 
 /// The value that a format has found.
-enum Found<'a> {
+enum Parsed<'a> {
     Bool(bool),
     Unsigned(u64),
     Signed(i64),
@@ -87,5 +87,5 @@ enum Found<'a> {
 /// Any visitor.
 trait Take {
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result;
-    fn take(&mut self, found: Found<'_>) -> Outcome;
+    fn take(&mut self, found: Parsed<'_>) -> Outcome;
 }

@@ -4,12 +4,12 @@ use std::fmt;
 
 use serde::de::{self, DeserializeSeed, Error as _, Unexpected, Visitor};
 
-use super::{Ask, Found, Names, Outcome, Reader, Shape, Take};
+use super::{Ask, Names, Outcome, Parsed, Reader, Shape, Take};
 
 /// A visitor before its visit, and its value afterwards.
 struct Visit<V, T> {
     visitor: Option<V>,
-    visit: fn(V, Found<'_>) -> Outcome<T>,
+    visit: fn(V, Parsed<'_>) -> Outcome<T>,
     value: Option<T>,
 }
 
@@ -18,7 +18,7 @@ impl<V: de::Expected, T> Take for Visit<V, T> {
         if let Some(visitor) = &self.visitor { visitor.fmt(f) } else { Ok(()) }
     }
 
-    fn take(&mut self, found: Found<'_>) -> Outcome {
+    fn take(&mut self, found: Parsed<'_>) -> Outcome {
         if let Some(visitor) = self.visitor.take() {
             self.value = Some((self.visit)(visitor, found)?);
         }
@@ -27,7 +27,7 @@ impl<V: de::Expected, T> Take for Visit<V, T> {
 }
 
 impl Reader<'_> {
-    fn visit<V: de::Expected, T>(self, shape: Shape, visitor: V, visit: fn(V, Found<'_>) -> Outcome<T>) -> Outcome<T> {
+    fn visit<V: de::Expected, T>(self, shape: Shape, visitor: V, visit: fn(V, Parsed<'_>) -> Outcome<T>) -> Outcome<T> {
         let mut visit = Visit { visitor: Some(visitor), visit, value: None };
         self.0(Ask::Visit(shape, &mut visit))?;
         present(visit.value)
@@ -62,7 +62,7 @@ macro_rules! shapes {
     ($($method:ident($($name:ident: $type:ty),*) $shape:expr => $($found:ident $visit:ident $(($value:ident))?),+;)*) => {$(
         fn $method<V: Visitor<'de>>(self, $($name: $type,)* visitor: V) -> Outcome<V::Value> {
             self.visit($shape, visitor, |visitor, found| match found {
-                $(Found::$found $(($value))? => visitor.$visit($($value)?),)+
+                $(Parsed::$found $(($value))? => visitor.$visit($($value)?),)+
                 _ => Err(ron::Error::invalid_type(Unexpected::Other("another kind of value"), &visitor)),
             })
         }

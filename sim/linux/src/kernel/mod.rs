@@ -24,10 +24,10 @@ mod threads;
 mod time;
 
 use core::net::{Ipv4Addr, SocketAddrV4};
-use nix::libc::{SYS_fdatasync, SYS_fsync};
 use std::collections::BTreeMap;
 
 use nix::errno::Errno;
+use nix::libc::{SYS_fdatasync, SYS_fsync};
 use squall_entropy::{Entropy, Owner, Stream};
 use squall_raft::process::DiskOp;
 
@@ -154,7 +154,7 @@ pub(crate) struct Kernel {
     spawned: usize,
     steps: u64,
     /// The order of threads, and the program's own randomness. They are apart, so that one does not shift the other.
-    order: Stream,
+    request: Stream,
     randomness: Stream,
     jitter: Stream,
     last_cycles: u64,
@@ -189,7 +189,8 @@ impl Thread {
 
 impl Kernel {
     pub fn new(command: Command, start: Start) -> Result<Self, Exit> {
-        let [mut order, mut randomness, jitter, ports] = [0, 1, 2, 3].map(|n| Entropy::new(start.entropy).stream(Owner::Boot, n));
+        let [mut request, mut randomness, jitter, ports] =
+            [0, 1, 2, 3].map(|n| Entropy::new(start.entropy).stream(Owner::Boot, n));
         let mut kernel = Self {
             guest: Guest::start(&command, [randomness.u64(), randomness.u64()]).map_err(Exit::Unsupported)?,
             command,
@@ -204,9 +205,9 @@ impl Kernel {
             call: Call::default(),
             spawned: 0,
             steps: 0,
-            turn_steps: TURN_STEPS[order.below(TURN_STEPS.len() as u64) as usize],
-            stalls: STALLS[order.below(STALLS.len() as u64) as usize],
-            order,
+            turn_steps: TURN_STEPS[request.below(TURN_STEPS.len() as u64) as usize],
+            stalls: STALLS[request.below(STALLS.len() as u64) as usize],
+            request,
             randomness,
             jitter,
             last_cycles: 0,
@@ -281,12 +282,12 @@ impl Kernel {
     }
 
     fn pick(&mut self) -> Option<usize> {
-        let goes_on = self.threads.get(&self.current).is_some_and(|thread| thread.ready_ns <= self.now_ns);
-        if goes_on && (self.threads.len() == 1 || self.order.below(self.turn_steps) > 0) {
+        let continues = self.threads.get(&self.current).is_some_and(|thread| thread.ready_ns <= self.now_ns);
+        if continues && (self.threads.len() == 1 || self.request.below(self.turn_steps) > 0) {
             return Some(self.current);
         }
         let ready = Vec::from_iter(self.threads.iter().filter(|(_, it)| it.ready_ns <= self.now_ns).map(|(number, _)| *number));
-        if ready.len() > 1 { Some(ready[self.order.below(ready.len() as u64) as usize]) } else { ready.first().copied() }
+        if ready.len() > 1 { Some(ready[self.request.below(ready.len() as u64) as usize]) } else { ready.first().copied() }
     }
 
     fn try_call(&mut self) -> Result<(), Exit> {
@@ -307,7 +308,7 @@ impl Kernel {
         self.may_stall();
         // The disk does one thing at a time. So a sync returns late, and other threads can write what it has not covered.
         if matches!(self.call.number, SYS_fsync | SYS_fdatasync) && self.threads.len() > 1 {
-            let late_ns = self.now_ns + self.order.below((self.now_ns - self.call.began_ns).min(LATE_SYNC_NS_MAX));
+            let late_ns = self.now_ns + self.request.below((self.now_ns - self.call.began_ns).min(LATE_SYNC_NS_MAX));
             self.thread().ready_ns = self.thread().ready_ns.max(late_ns);
         }
         Ok(())
@@ -349,8 +350,8 @@ impl Kernel {
     fn may_stall(&mut self) {
         self.thread().wake();
         let (one_in, longest_ns) = self.stalls;
-        if one_in > 0 && self.threads.len() > 1 && self.now_ns < self.calm_from_ns && self.order.below(one_in) == 0 {
-            self.thread().ready_ns = self.now_ns + self.order.below(longest_ns);
+        if one_in > 0 && self.threads.len() > 1 && self.now_ns < self.calm_from_ns && self.request.below(one_in) == 0 {
+            self.thread().ready_ns = self.now_ns + self.request.below(longest_ns);
         }
     }
 

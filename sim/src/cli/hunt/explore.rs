@@ -25,7 +25,7 @@ use crate::cli::output::{self, PanicJson, Stopped};
 use crate::cli::program::program;
 use crate::cli::progress::Progress;
 use crate::cli::run::wall;
-use crate::cli::witness::Witness;
+use crate::cli::watchdog::Watchdog;
 use crate::cli::{INTERRUPTED, PANIC, Refused, USAGE, shown};
 use crate::run::account::Account;
 use crate::seeds::record::Status;
@@ -46,7 +46,7 @@ pub(super) struct Explorer {
     failures: Failures,
     /// The open records of `--known`, by cause.
     known: BTreeMap<String, String>,
-    witness: Witness,
+    watchdog: Watchdog,
     progress: Progress,
     began_ns: u64,
     stop: AtomicBool,
@@ -95,7 +95,7 @@ impl Explorer {
             failures_max: arguments.failures.unwrap_or(u64::MAX),
             failures,
             known,
-            witness: Witness::call(),
+            watchdog: Watchdog::call(),
             progress: Progress::new(0, "{spinner} {wide_msg}"),
             began_ns,
             stop: AtomicBool::new(false),
@@ -196,7 +196,7 @@ impl Explorer {
         let mut parts = self.lock();
         self.save_parts(&mut parts);
         parts.is_closed = true;
-        self.witness.dismiss();
+        self.watchdog.dismiss();
     }
 
     /// Prints the summary, and the reasons for missing results. Returns the exit code.
@@ -262,7 +262,7 @@ impl Explorer {
 
 impl Listener for Explorer {
     fn began(&self, job: &Job) {
-        self.witness.began(&self.command(job));
+        self.watchdog.began(&self.command(job));
     }
 
     fn run_failed(&self, job: &Job, ran: &Ran) {
@@ -289,13 +289,13 @@ impl Listener for Explorer {
             let cpu_s = self.lock().state.cpu_ns / 1_000_000_000;
             self.progress.say(&format!("{line} (after {cpu_s} s of CPU)"));
         }
-        self.witness.ended(&again);
+        self.watchdog.ended(&again);
     }
 
     fn panicked(&self, job: &Job, said: &str) {
         let (name, replay) = (self.scenarios.named[job.scenario].name.clone(), self.command(job));
         self.progress.say(&format!("{name} seed {}: squall panicked: {said}", job.seed));
-        self.witness.ended(&replay);
+        self.watchdog.ended(&replay);
         let mut parts = self.lock();
         if parts.state.panics.len() < PANICS_MAX && !parts.is_closed {
             parts.state.panics.push(PanicJson { name, seed: job.seed, message: said.to_owned(), replay });

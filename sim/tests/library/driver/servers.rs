@@ -26,12 +26,12 @@ use squall_raft::server::limits::Limits;
 use squall_raft::server::wire::Hello;
 use squall_raft::server::{Server, ServerConfig};
 use squall_raft::types::{BootNumber, ClusterId, LogIndex, NodeId, SessionId};
+use squall_sim::entropy::v1::between;
 
 use super::MS;
 use super::caller::Caller;
 use super::echo::Echo;
 use super::env::{MockEnv, STEP, address};
-use squall_sim::entropy::v1::between;
 
 const KIB: u64 = 1 << 10;
 const CLUSTER: ClusterId = ClusterId(1);
@@ -51,7 +51,7 @@ const BURST: u64 = 6;
 const IDLE_NS: u64 = 400 * MS;
 
 /// The time for any step that has no limit of its own.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The error of a step: what the leader does wrong.
 type Step<T = ()> = Result<T, String>;
@@ -91,7 +91,7 @@ async fn start(env: MockEnv, me: NodeId) -> Server<Echo, MockEnv> {
 }
 
 async fn in_time<T>(what: &str, step: impl Future<Output = Step<T>>) -> Step<T> {
-    timeout(PATIENCE, step).await.unwrap_or_else(|_| Err(format!("does not {what} within {} s", PATIENCE.as_secs())))
+    timeout(TIMEOUT, step).await.unwrap_or_else(|_| Err(format!("does not {what} within {} s", TIMEOUT.as_secs())))
 }
 
 struct Drill {

@@ -62,7 +62,7 @@ pub struct CommitLog {
 pub(super) struct Shared {
     pub generations: Arc<Generations>,
     pub room: Arc<Room>,
-    pub needs_upkeep: Arc<Notify>,
+    pub needs_maintenance: Arc<Notify>,
     /// The folder of the records, if it is a real one.
     pub folder: OnceLock<PathBuf>,
     failure: OnceLock<String>,
@@ -76,7 +76,7 @@ impl Shared {
         Arc::new(Self {
             generations: generations.into(),
             room,
-            needs_upkeep: Arc::default(),
+            needs_maintenance: Arc::default(),
             folder: OnceLock::new(),
             failure: OnceLock::new(),
             in_use: Mutex::default(),
@@ -134,7 +134,7 @@ impl CommitLog {
                 lock(&self.records).append(offsets.end, records, &self.shared.room)?;
                 self.keep_limit()?;
                 if self.surplus().is_some() {
-                    self.shared.needs_upkeep.notify_one();
+                    self.shared.needs_maintenance.notify_one();
                 }
                 return Ok(Ok(Answer::Appended(offsets.end..self.head.usage.offsets.end)));
             }
@@ -397,7 +397,7 @@ impl Replicated for CommitLog {
     }
 
     fn tend<E: Env>(raft: Raft<Self, E>) -> impl Future<Output = ()> + Send {
-        super::upkeep::tend(raft)
+        super::maintenance::tend(raft)
     }
 }
 

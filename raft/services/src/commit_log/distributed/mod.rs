@@ -20,7 +20,7 @@ mod opening;
 
 mod restart;
 
-mod upkeep;
+mod maintenance;
 
 mod client;
 

@@ -144,12 +144,12 @@ impl Records {
         if !may_write || !self.write(&records, room)? {
             self.backlog_bytes += bytes_of(&records);
             self.backlog.extend(records);
-            self.tell_backlog(room);
+            self.report_backlog(room);
         }
         Ok(())
     }
 
-    fn tell_backlog(&self, room: &Room) {
+    fn report_backlog(&self, room: &Room) {
         room.backlog_bytes.store(self.backlog_bytes + (self.backlog.len() * size_of::<Bytes>()) as u64, Relaxed);
     }
 
@@ -170,7 +170,7 @@ impl Records {
                 self.backlog.pop_front();
                 self.backlog_bytes -= first.len() as u64;
             }
-            self.tell_backlog(room);
+            self.report_backlog(room);
             room.make_spare();
             is_tight |= room.is_tight();
             let Some(log) = self.log.as_mut().filter(|_| is_tight) else { return Ok(()) };
@@ -306,15 +306,15 @@ impl Records {
     pub fn scrub(&mut self, from: u64) -> u64 {
         let (records, result) = self.page(from, PAGE_RECORDS);
         let next = from + records.len() as u64;
-        self.mend_lengths(from..next);
+        self.repair_lengths(from..next);
         result.map_or_else(|error| self.end_of(&error, next), |()| next)
     }
 
     /// Writes the lost lengths of the segments that end among some records. The next pass repeats a failure.
-    fn mend_lengths(&mut self, offsets: Range<u64>) -> Option<()> {
+    fn repair_lengths(&mut self, offsets: Range<u64>) -> Option<()> {
         let log = self.log.as_mut().filter(|log| !log.has_failed())?;
         let lowest = log.lowest();
-        for Range { start, end } in log.mend_lengths(offsets.start + 1..offsets.end + 1) {
+        for Range { start, end } in log.repair_lengths(offsets.start + 1..offsets.end + 1) {
             let (mut lengths, mut from) = (Vec::new(), start.max(lowest));
             while from < end {
                 let (records, result) = self.page(from, usize::try_from(end - from).ok()?);
@@ -345,7 +345,7 @@ impl Records {
         }
         let log = self.log()?.identity();
         self.patches.write(log, first + u64::from(mutant!(PatchIsMisplaced)), records)?;
-        self.mend_lengths(first..first + records.len() as u64);
+        self.repair_lengths(first..first + records.len() as u64);
         self.scrub(first + records.len() as u64);
         Ok(true)
     }

@@ -1,7 +1,7 @@
 //! Finds out whether the next start could open a member's records, and writes removed files anew.
 //!
 //! An open file outlives its removal, so reads and writes succeed until the restart. Not here: damaged records, and segments that
-//! are gone for good, which other members repair ([`super::upkeep`]).
+//! are gone for good, which other members repair ([`super::maintenance`]).
 
 use std::path::Path;
 

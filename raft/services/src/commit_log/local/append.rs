@@ -53,7 +53,7 @@ impl<D: Disk> Log<D> {
         let file = segment.file();
         if let Err(error) = self.io.sync(&file) {
             // The page cache may go on showing records that the disk will never get.
-            self.forget_behind(durable);
+            self.forget_after(durable);
             let _ = self.io.truncate(&file, next_sector(durable.position));
             return Err(self.fail(error));
         }
@@ -125,7 +125,7 @@ impl<D: Disk> Log<D> {
 
     /// Removes the part of a failed batch that has reached the file. Otherwise a start could find records that were refused.
     fn take_back(&mut self, segment: Segment, error: LogError) -> LogError {
-        self.forget_behind(segment.end);
+        self.forget_after(segment.end);
         let len = if self.unsynced.is_some() { segment.end.position } else { next_sector(segment.end.position) };
         self.unsynced.get_or_insert(segment.end);
         // A truncation needs room only if the file is shorter, because the disk has refused the mark too.
@@ -140,7 +140,7 @@ impl<D: Disk> Log<D> {
         }
     }
 
-    fn forget_behind(&mut self, end: Point) {
+    fn forget_after(&mut self, end: Point) {
         self.points.retain(|point| point.offset <= end.offset);
         self.set_end(end);
     }

@@ -31,7 +31,7 @@ impl<D: Disk> Log<D> {
 
     /// Writes the lengths of the full segments that end in a range, unless their files are whole. Returns the offsets of those whose
     /// lengths are unknown.
-    pub(crate) fn mend_lengths(&mut self, ends: Range<u64>) -> Vec<Range<u64>> {
+    pub(crate) fn repair_lengths(&mut self, ends: Range<u64>) -> Vec<Range<u64>> {
         let full = self.state.segments.iter().filter(|it| ends.contains(&it.end.offset) && Some(**it) != self.open_segment());
         let unknown = Vec::from_iter(full.copied()).into_iter().filter(|segment| self.save_lengths(*segment) == Ok(false));
         unknown.map(|segment| segment.start.offset..segment.end.offset).collect()

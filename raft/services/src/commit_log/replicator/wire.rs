@@ -18,7 +18,7 @@ const HEAD_BYTES: usize = 16;
 
 /// A connection counts as broken if so many bytes take longer than the patience.
 const STEP_BYTES: usize = 32 << 10;
-const PATIENCE_NS: u64 = 10_000_000_000;
+const TIMEOUT_NS: u64 = 10_000_000_000;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct Pull {
@@ -35,7 +35,7 @@ pub(super) async fn in_time<T>(env: &impl Env, step: impl Future<Output = std::i
             std::io::ErrorKind::UnexpectedEof => "found a closed connection, expected a replicator's message".to_owned(),
             _ => error.to_string(),
         }),
-        () = env.sleep_until(env.now().plus_ns(PATIENCE_NS)) => Err("found no answer in time".to_owned()),
+        () = env.sleep_until(env.now().plus_ns(TIMEOUT_NS)) => Err("found no answer in time".to_owned()),
     }
 }
 

@@ -227,5 +227,5 @@ pub fn revive_record(old: &mut Execute<'_>, identity: Identity, new: &mut Execut
 }
 
 fn write_record(Identity { cluster, me }: Identity, machine: &str, new: &mut Execute<'_>) -> Result<(), DiskError> {
-    Record::of_founder(cluster, me.node, machine.to_owned()).writes().iter().try_for_each(|op| new(op).map(drop))
+    Record::of_bootstrapper(cluster, me.node, machine.to_owned()).writes().iter().try_for_each(|op| new(op).map(drop))
 }

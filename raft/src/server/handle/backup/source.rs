@@ -12,7 +12,7 @@ use crate::node::request::Refused;
 use crate::server::cluster::{ClusterClient, Failure};
 use crate::server::env::Env;
 use crate::server::env::tasks::Boxed;
-use crate::server::handle::progress_timeout::{Patience, is_at_work};
+use crate::server::handle::progress_timeout::{ProgressTimeout, is_at_work};
 use crate::status::{Kind, ProblemKind, Status};
 use crate::store::snapshot::SnapshotHeader;
 use crate::types::{LogId, LogIndex, NodeId};
@@ -92,7 +92,7 @@ impl<E: Env> ClusterClient<E> {
 
     /// The status of the leader after a barrier, which has to wait while the leader encodes an earlier snapshot.
     async fn leader_after_its_work(&self) -> Result<Status, Failure> {
-        let mut patience = self.patience();
+        let mut timeout = self.timeout();
         loop {
             let failure = match self.status_of_leader(self.deadline()).await {
                 Err(failure @ Failure::OutOfTime(_)) => failure,
@@ -100,12 +100,12 @@ impl<E: Env> ClusterClient<E> {
             };
             if let Some(leader) = self.presumed_leader().await {
                 // Its work may have ended a moment ago, so the first sight of a leader counts as progress.
-                patience.reach(self.env().now(), ());
+                timeout.reach(self.env().now(), ());
                 if is_at_work(&leader) {
-                    patience.work(self.env().now());
+                    timeout.work(self.env().now());
                 }
             }
-            if patience.left_ns(self.env().now()) == 0 {
+            if timeout.left_ns(self.env().now()) == 0 {
                 return Err(failure);
             }
         }
@@ -152,18 +152,18 @@ impl<E: Env> ClusterClient<E> {
 
     /// Waits until a member has made no progress towards that snapshot for the time limit.
     async fn stalled(&self, node: NodeId, index: LogIndex) -> Failure {
-        let (env, mut patience) = (self.env(), self.patience());
+        let (env, mut timeout) = (self.env(), self.timeout());
         loop {
             env.sleep_until(env.now().plus_ns(LOOK_NS)).await;
             let status = self.status(node).await;
             if let Some(status) = status.as_ref().ok().filter(|status| status.role.is_some()) {
-                patience.reach(env.now(), (status.applied_index.min(index), status.snapshot_bytes_done));
+                timeout.reach(env.now(), (status.applied_index.min(index), status.snapshot_bytes_done));
                 // A member that has applied the entry works on the request, though older releases show nothing of that.
                 if status.snapshot_bytes_done.is_some() || status.applied_index >= index {
-                    patience.work(env.now());
+                    timeout.work(env.now());
                 }
             }
-            if patience.left_ns(env.now()) == 0 {
+            if timeout.left_ns(env.now()) == 0 {
                 let idle = |status| {
                     Failure::Address(format!("found no progress in time, expected a snapshot up to entry {index}; {status}"))
                 };
@@ -172,9 +172,9 @@ impl<E: Env> ClusterClient<E> {
         }
     }
 
-    fn patience<T: PartialEq>(&self) -> Patience<T> {
+    fn timeout<T: PartialEq>(&self) -> ProgressTimeout<T> {
         let (until, now) = (self.deadline(), self.env().now());
-        Patience::new(now, until.0.saturating_sub(now.0))
+        ProgressTimeout::new(now, until.0.saturating_sub(now.0))
     }
 }
 

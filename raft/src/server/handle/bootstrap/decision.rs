@@ -19,7 +19,7 @@ use crate::types::NodeId;
 
 /// One round of answers, and the node that has asked.
 #[derive(Clone, Copy, Debug)]
-pub(in crate::server::handle) struct Census<'a> {
+pub(in crate::server::handle) struct Round<'a> {
     /// Its id, and the number of its start.
     pub me: (NodeId, Option<u64>),
     /// Its address by the settings.
@@ -31,7 +31,7 @@ pub(in crate::server::handle) struct Census<'a> {
     pub seen: &'a [Sighting],
 }
 
-impl<'a> Census<'a> {
+impl<'a> Round<'a> {
     fn under(self, name: &str) -> impl Iterator<Item = &'a Sighting> {
         self.seen.iter().filter(move |seen| seen.name == name)
     }
@@ -133,7 +133,7 @@ impl<'a> Census<'a> {
     }
 
     /// Checks the rules 1 and 2. Returns the digest of the nodes, or the reason to wait.
-    pub fn founders(self) -> Result<u64, String> {
+    pub fn bootstrappers(self) -> Result<u64, String> {
         let nodes = self.nodes();
         if self.others().any(|(_, card)| card.cluster.is_some()) {
             return Err("a node of the list has a cluster, so this node bootstraps none".to_owned());
@@ -155,19 +155,19 @@ impl<'a> Census<'a> {
     ///
     /// It stays while one of the same nodes claims the bootstrap. That node asks again, and would otherwise find its own claim
     /// in its way whenever its round is slower than ours. Any other node still sees the claim by itself.
-    pub fn founders_to_tell(self, before: Option<u64>) -> Option<u64> {
+    pub fn bootstrappers_to_announce(self, before: Option<u64>) -> Option<u64> {
         let is_claimed = self.others().any(|(_, card)| card.cluster.is_some())
             && self.others().all(|(_, card)| card.told.is_starting)
             && self.silent().next().is_none();
         let are_same_nodes = |before: &u64| *before == digest(self.nodes().iter().map(ToString::to_string));
-        if is_claimed { before.filter(are_same_nodes) } else { self.founders().ok() }
+        if is_claimed { before.filter(are_same_nodes) } else { self.bootstrappers().ok() }
     }
 
     /// Checks all rules. Returns the reason why this node does not found the cluster.
-    pub fn founds(self) -> Result<(), String> {
-        let ours = self.founders()?;
+    pub fn bootstraps(self) -> Result<(), String> {
+        let ours = self.bootstrappers()?;
         for (Sighting { address, .. }, Card { node, told, .. }) in self.others() {
-            match if mutant!(ListsNotCompared) { Some(ours) } else { told.founders } {
+            match if mutant!(ListsNotCompared) { Some(ours) } else { told.bootstrappers } {
                 Some(theirs) if theirs != ours => {
                     return Err(format!("{address}: found a list that reaches other nodes, expected the same `join` on all"));
                 }
@@ -220,27 +220,27 @@ mod tests {
     }
 
     /// Node 0, on all interfaces.
-    fn census(seen: &[Sighting]) -> Census<'_> {
-        Census { me: (NodeId(0), Some(0)), given: None, bound: "0.0.0.0:1", expected: None, seen }
+    fn round(seen: &[Sighting]) -> Round<'_> {
+        Round { me: (NodeId(0), Some(0)), given: None, bound: "0.0.0.0:1", expected: None, seen }
     }
 
     /// The nodes that found if each reaches those of its view: 0 by their addresses, 1 by one name, 2 through a balancer.
-    fn founding(views: &[BTreeSet<u64>], way: usize, expected: Option<usize>) -> Vec<usize> {
+    fn bootstrap(views: &[BTreeSet<u64>], way: usize, expected: Option<usize>) -> Vec<usize> {
         let mut told = vec![None; views.len()];
         let mut step = |me: usize| {
             let sight = |node: &u64| {
                 let own = address(*node);
                 let (name, at) = [(&*own, &*own), ("name:1", &*own), ("10.9.9.9:1", "10.9.9.9:1")][way];
-                let founders = told.get(usize::try_from(*node).unwrap());
-                let mut seen = seen(name, at, founders.map(|_| *node));
-                seen.card.iter_mut().for_each(|card| card.told.founders = *founders.unwrap());
+                let bootstrappers = told.get(usize::try_from(*node).unwrap());
+                let mut seen = seen(name, at, bootstrappers.map(|_| *node));
+                seen.card.iter_mut().for_each(|card| card.told.bootstrappers = *bootstrappers.unwrap());
                 seen
             };
             let (seen, id) = (Vec::from_iter(views[me].iter().map(sight)), me as u64);
-            let census =
-                Census { me: (NodeId(id), Some(id)), given: Some(&address(id)), bound: &address(id), expected, seen: &seen };
-            told[me] = census.founders().ok();
-            census.founds().is_ok()
+            let round =
+                Round { me: (NodeId(id), Some(id)), given: Some(&address(id)), bound: &address(id), expected, seen: &seen };
+            told[me] = round.bootstrappers().ok();
+            round.bootstraps().is_ok()
         };
         (0..views.len()).for_each(|me| _ = step(me));
         (0..views.len()).filter(|me| step(*me)).collect()
@@ -259,16 +259,16 @@ mod tests {
         ) {
             let view = |me: u64, pick| few.iter().cycle().skip(pick).take(3).find(|view| view.contains(&me)).unwrap_or(&few[0]).clone();
             let views = Vec::from_iter((0..).zip(picks).map(|(me, pick)| view(me, pick)));
-            let founders = founding(&views, way, expected);
-            let reached = Vec::from_iter(founders.iter().flat_map(|founder| &views[*founder]));
+            let bootstrappers = bootstrap(&views, way, expected);
+            let reached = Vec::from_iter(bootstrappers.iter().flat_map(|bootstrapper| &views[*bootstrapper]));
             prop_assert!(BTreeSet::from_iter(&reached).len() == reached.len() && !reached.contains(&&5));
-            prop_assert!(way == 0 || founders.len() <= usize::from(expected.is_some()));
+            prop_assert!(way == 0 || bootstrappers.len() <= usize::from(expected.is_some()));
         }
 
         #[test]
         fn nodes_that_all_reach_each_other_have_one_founder(nodes in 1..8_usize, way in 0..3_usize) {
             let views = vec![BTreeSet::from_iter(0..nodes as u64); nodes];
-            prop_assert_eq!(founding(&views, way, (way > 0).then_some(nodes)), [0]);
+            prop_assert_eq!(bootstrap(&views, way, (way > 0).then_some(nodes)), [0]);
         }
     }
 
@@ -285,7 +285,7 @@ mod tests {
             (vec![proxy.clone(), other.clone()], true, Some("proxy:1")),
             (vec![proxy, seen("proxy:1", "10.9.9.9:1", Some(1)), other], true, None),
         ] {
-            assert_eq!(census(&seen).own_address(has_peers), expected, "{seen:?}");
+            assert_eq!(round(&seen).own_address(has_peers), expected, "{seen:?}");
         }
     }
 
@@ -293,6 +293,6 @@ mod tests {
     fn two_spellings_of_a_node_count_once() {
         let spelt =
             |node| [address(node), format!("n{node}:1")].map(|name| seen(&name, &address(node), (node < 2).then_some(node)));
-        assert_eq!(census(&[0, 1, 2].map(spelt).concat()).majority(), 2);
+        assert_eq!(round(&[0, 1, 2].map(spelt).concat()).majority(), 2);
     }
 }

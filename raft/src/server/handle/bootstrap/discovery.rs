@@ -15,7 +15,7 @@ use core::net::SocketAddr;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::decision::{Census, uncounted};
+use super::decision::{Round, uncounted};
 use super::responder::Responder;
 use super::split_detection;
 use crate::membership::Configuration;
@@ -25,7 +25,7 @@ use crate::server::client::probe::{Invitation, Question, SAMPLES, Sighting};
 use crate::server::cluster::ClusterClient;
 use crate::server::connecting::backoff::Backoff;
 use crate::server::connecting::cluster_pin;
-use crate::server::connecting::cluster_pin::{Bond, DRAWN_DIGITS};
+use crate::server::connecting::cluster_pin::{ClusterPin, DRAWN_DIGITS};
 use crate::server::env::Env;
 use crate::server::env::tasks::lock;
 use crate::server::handle::builder::Settings;
@@ -57,7 +57,7 @@ pub(in crate::server::handle) struct Search<'a, E> {
     /// The node founds nothing before this time, because members of its former cluster need a moment to dial it.
     pub quiet_until: LocalTime,
     /// The reason why its folder forbids a founding, if there is one.
-    pub no_founding: Option<String>,
+    pub no_bootstrap: Option<String>,
     pub until: LocalTime,
     pub scale: Scale,
 }
@@ -101,9 +101,9 @@ impl<E: Env> Search<'_, E> {
         lock(&self.responder.answer).node
     }
 
-    fn census<'a>(&'a self, seen: &'a [Sighting]) -> Census<'a> {
+    fn round<'a>(&'a self, seen: &'a [Sighting]) -> Round<'a> {
         let me = lock(&self.responder.answer).process();
-        Census { me, given: self.given.as_deref(), bound: &self.bound, expected: self.settings.expected, seen }
+        Round { me, given: self.given.as_deref(), bound: &self.bound, expected: self.settings.expected, seen }
     }
 
     /// Asks these names. A node that has found itself in its list tells that list.
@@ -121,18 +121,18 @@ impl<E: Env> Search<'_, E> {
         self.check_own_address().await?;
         loop {
             let seen = self.ask(&self.settings.list, is_listed).await;
-            let census = self.census(&seen);
-            is_listed = census.is_listed();
-            let round = match known {
-                Some(known) => self.resume(census, known).await,
-                None => self.begin(census).await,
+            let round = self.round(&seen);
+            is_listed = round.is_listed();
+            let attempt = match known {
+                Some(known) => self.resume(round, known).await,
+                None => self.begin(round).await,
             };
-            match round {
+            match attempt {
                 Ok((record, address)) if mutant!(RestartSkipsBootstrapWait) && known.is_some() => {
                     return Ok(Outcome { voters: 0, record, address, seen });
                 }
                 Ok((record, address)) => {
-                    return Ok(Outcome { voters: record.voters.min(census.majority()), record, address, seen });
+                    return Ok(Outcome { voters: record.voters.min(round.majority()), record, address, seen });
                 }
                 Err(Obstacle::Passing(why)) if env.now() < self.until => {
                     if env.now() >= tell_at {
@@ -152,15 +152,15 @@ impl<E: Env> Search<'_, E> {
     /// Checks that no other node answers at this node's address. It would lose its place in the cluster to this one.
     async fn check_own_address(&self) -> Result<(), BuildError> {
         let seen = self.ask(self.given.as_slice(), false).await;
-        let Some((Sighting { name, .. }, other)) = self.census(&seen).others().next() else { return Ok(()) };
+        let Some((Sighting { name, .. }, other)) = self.round(&seen).others().next() else { return Ok(()) };
         Err(BuildError::Settings(format!("advertise: found node {} at {name}, expected the address of this node", other.node)))
     }
 
-    fn own_address(&self, census: Census<'_>, has_peers: bool) -> Result<String, Obstacle> {
-        census.own_address(has_peers).map(str::to_owned).ok_or_else(|| {
+    fn own_address(&self, round: Round<'_>, has_peers: bool) -> Result<String, Obstacle> {
+        round.own_address(has_peers).map(str::to_owned).ok_or_else(|| {
             let error = BuildError::Settings(format!(
                 "{}listen: found {}, which names no single address of this node; expected `advertise`, or its address in the list of `join`",
-                troubles(census),
+                troubles(round),
                 self.settings.listen
             ));
             if mutant!(LateNameFailsStart) {
@@ -168,19 +168,19 @@ impl<E: Env> Search<'_, E> {
             }
             // A name may resolve late.
             let has_name = self.settings.list.iter().any(|name| name.parse::<SocketAddr>().is_err());
-            if has_name || census.silent().next().is_some() { Obstacle::Passing(error) } else { Obstacle::Final(error) }
+            if has_name || round.silent().next().is_some() { Obstacle::Passing(error) } else { Obstacle::Final(error) }
         })
     }
 
     /// One round of a node whose folder has its cluster.
-    async fn resume(&self, census: Census<'_>, known: &Known) -> Result<(Record, String), Obstacle> {
+    async fn resume(&self, round: Round<'_>, known: &Known) -> Result<(Record, String), Obstacle> {
         let Known { record, has_peers, is_new_cluster, has_met_copy } = known;
-        let mut copies = census.others().filter(|(_, card)| (card.cluster, card.node) == (Some(record.cluster), record.me.node));
+        let mut copies = round.others().filter(|(_, card)| (card.cluster, card.node) == (Some(record.cluster), record.me.node));
         if let Some((seen, copy)) =
             copies.find(|(_, copy)| *has_met_copy || !copy.told.yields).filter(|_| !mutant!(RestoredCopiesContinue))
         {
             // A supervisor starts this node again, also while the other one is down. Only a founder's folder could lead alone then.
-            if !has_met_copy && record.is_founder() {
+            if !has_met_copy && record.is_bootstrapper() {
                 record::note_copy(self.env).await.map_err(Obstacle::Final)?;
             }
             let theirs = seen.status().map_or_else(|_| "starting".to_owned(), cluster_pin::side);
@@ -188,8 +188,7 @@ impl<E: Env> Search<'_, E> {
             return Err(refuse(split_detection::about_copy(copy.address().unwrap_or(&seen.address), &sides)));
         }
         // A node that works already is compared with this one after the boot.
-        let starting =
-            census.others().filter(|(seen, _)| !seen.status().is_ok_and(|it| it.role.is_some() || it.halted.is_some()));
+        let starting = round.others().filter(|(seen, _)| !seen.status().is_ok_and(|it| it.role.is_some() || it.halted.is_some()));
         let mut rivals =
             starting.filter_map(|(seen, card)| Some((&seen.address, card.cluster.filter(|it| *it != record.cluster)?)));
         if let Some((address, other)) = rivals.next().filter(|_| *is_new_cluster && !mutant!(RestoresSplitCluster)) {
@@ -200,47 +199,47 @@ impl<E: Env> Search<'_, E> {
             )));
         }
         if *has_met_copy {
-            if census.silent().next().is_some() || census.expected.is_some_and(|nodes| census.nodes().len() < nodes) {
+            if round.silent().next().is_some() || round.expected.is_some_and(|nodes| round.nodes().len() < nodes) {
                 return Err(Obstacle::Passing(BuildError::Contradiction(format!(
                     "{}this folder has met a copy of itself, so it starts only when the whole list answers without one; start the \
                      other nodes, or remove {} if this is the one folder to keep",
-                    troubles(census),
+                    troubles(round),
                     record::path_of(self.env, record::COPIED)
                 ))));
             }
-            let address = self.own_address(census, *has_peers)?;
+            let address = self.own_address(round, *has_peers)?;
             record::forget_copy(self.env).await.map_err(Obstacle::Final)?;
             return Ok((record.clone(), address));
         }
-        Ok((record.clone(), self.own_address(census, *has_peers)?))
+        Ok((record.clone(), self.own_address(round, *has_peers)?))
     }
 
     /// One round of a node with an empty folder.
-    async fn begin(&self, census: Census<'_>) -> Result<(Record, String), Obstacle> {
-        let is_ready = self.no_founding.is_none() && self.check_calls(census).is_ok();
-        let before = lock(&self.responder.answer).told.founders;
-        lock(&self.responder.answer).told.founders = census.founders_to_tell(before).filter(|_| is_ready);
-        let (calls, has_no_list) = (lock(&self.responder.calls).clone(), census.seen.is_empty());
+    async fn begin(&self, round: Round<'_>) -> Result<(Record, String), Obstacle> {
+        let is_ready = self.no_bootstrap.is_none() && self.check_calls(round).is_ok();
+        let before = lock(&self.responder.answer).told.bootstrappers;
+        lock(&self.responder.answer).told.bootstrappers = round.bootstrappers_to_announce(before).filter(|_| is_ready);
+        let (calls, has_no_list) = (lock(&self.responder.calls).clone(), round.seen.is_empty());
         let former = calls.member.filter(|(_, has_same_list)| {
-            mutant!(JoinAnyCaller) || has_no_list || *has_same_list && census.is_alone() && census.founders().is_ok()
+            mutant!(JoinAnyCaller) || has_no_list || *has_same_list && round.is_alone() && round.bootstrappers().is_ok()
         });
-        let caller = calls.operator.filter(|_| has_no_list || census.is_listed()).or(former.map(|(member, _)| member));
+        let caller = calls.operator.filter(|_| has_no_list || round.is_listed()).or(former.map(|(member, _)| member));
         let mut seen = self.ask(caller.and_then(|caller| caller.address).as_slice(), false).await;
-        seen.extend(census.others().map(|(seen, _)| seen.clone()));
+        seen.extend(round.others().map(|(seen, _)| seen.clone()));
         let result = match self.find_member(&seen).await {
-            Ok(Some(record)) => self.own_address(census, true).map(|address| (record, address)),
-            Ok(None) => self.found(census).await,
+            Ok(Some(record)) => self.own_address(round, true).map(|address| (record, address)),
+            Ok(None) => self.found(round).await,
             Err(obstacle) => Err(obstacle),
         };
         match result {
-            Ok((record, address)) => Ok((Record { voters: census.majority(), ..record }, address)),
+            Ok((record, address)) => Ok((Record { voters: round.majority(), ..record }, address)),
             Err(Obstacle::Passing(BuildError::Join(why))) => {
                 let told = |seen: &Sighting| match (&seen.card, seen.status()) {
                     (Ok(card), _) if card.cluster.is_none() => format!("{} waits for a cluster, too; ", seen.address),
                     (_, Ok(status)) => format!("{}: {status}; ", seen.address),
                     (_, Err(why)) => format!("{why}; "),
                 };
-                Err(wait(format!("{}{}{why}", troubles(census), String::from_iter(BTreeSet::from_iter(seen.iter().map(told))))))
+                Err(wait(format!("{}{}{why}", troubles(round), String::from_iter(BTreeSet::from_iter(seen.iter().map(told))))))
             }
             Err(other) => Err(other),
         }
@@ -257,7 +256,7 @@ impl<E: Env> Search<'_, E> {
             return Ok(None);
         };
         // A folder that took the id of a cluster without a quorum would stand in the way of that cluster's revival.
-        let client = ClusterClient::of_sightings(self.env, seen, Bond::of_member(self.scale)).map_err(wait)?;
+        let client = ClusterClient::of_sightings(self.env, seen, ClusterPin::of_member(self.scale)).map_err(wait)?;
         let left = Duration::from_nanos(self.until.0.saturating_sub(self.env.now().0));
         // A leader applies no barrier while it encodes its state. The join waits for that.
         let is_busy = answers.iter().any(|(_, status)| status.is_leader() && is_at_work(status));
@@ -310,7 +309,7 @@ impl<E: Env> Search<'_, E> {
     }
 
     /// Checks that no caller speaks against a founding.
-    fn check_calls(&self, census: Census<'_>) -> Result<(), String> {
+    fn check_calls(&self, round: Round<'_>) -> Result<(), String> {
         let calls = lock(&self.responder.calls).clone();
         if let Some(Invitation { cluster, address }) = calls.operator.or(calls.member.map(|(member, _)| member)) {
             return Err(format!(
@@ -319,29 +318,29 @@ impl<E: Env> Search<'_, E> {
                 address.as_deref().unwrap_or("the address of a member")
             ));
         }
-        let is_shared = calls.has_sibling && census.is_alone() && census.expected.is_none();
-        census.seen.first().filter(|_| is_shared).map_or(Ok(()), |seen| Err(uncounted(&seen.name)))
+        let is_shared = calls.has_sibling && round.is_alone() && round.expected.is_none();
+        round.seen.first().filter(|_| is_shared).map_or(Ok(()), |seen| Err(uncounted(&seen.name)))
     }
 
     /// Founds a cluster if it is this node's turn.
-    async fn found(&self, census: Census<'_>) -> Result<(Record, String), Obstacle> {
-        if !self.settings.founds() {
+    async fn found(&self, round: Round<'_>) -> Result<(Record, String), Obstacle> {
+        if !self.settings.bootstraps() {
             return Err(wait("the folder is empty, and the settings forbid this node to bootstrap a cluster".to_owned()));
         }
-        let founders = self.check_calls(census).and_then(|()| census.founders()).map_err(wait)?;
-        let address = self.own_address(census, !census.is_alone())?;
+        let bootstrappers = self.check_calls(round).and_then(|()| round.bootstrappers()).map_err(wait)?;
+        let address = self.own_address(round, !round.is_alone())?;
         if self.env.now() < self.quiet_until {
             let why = "no member has called; a bootstrap waits six election timeouts for that, so `join_within` must be longer";
             return Err(wait(why.to_owned()));
         }
-        self.no_founding.clone().map_or_else(|| census.founds().map_err(wait), |reason| Err(refuse(reason)))?;
+        self.no_bootstrap.clone().map_or_else(|| round.bootstraps().map_err(wait), |reason| Err(refuse(reason)))?;
         let (me, cluster) = (self.me(), self.settings.cluster.unwrap_or_else(|| ClusterId(draw(self.env, DRAWN_DIGITS))));
         lock(&self.responder.answer).cluster = Some(cluster);
         let seen = self.ask(&self.settings.list, true).await;
-        let again = self.census(&seen);
-        if again.founders() == Ok(founders) && again.founds().and_then(|()| self.check_calls(again)).is_ok() {
+        let again = self.round(&seen);
+        if again.bootstrappers() == Ok(bootstrappers) && again.bootstraps().and_then(|()| self.check_calls(again)).is_ok() {
             tracing::info!(target: "squall", node = me.0, "bootstraps cluster {cluster}");
-            return Ok((Record::of_founder(cluster, me, self.settings.machine.clone()), address));
+            return Ok((Record::of_bootstrapper(cluster, me, self.settings.machine.clone()), address));
         }
         lock(&self.responder.answer).cluster = None;
         Err(wait("the answers of the list have changed".to_owned()))
@@ -349,8 +348,8 @@ impl<E: Env> Search<'_, E> {
 }
 
 /// The trouble at each silent address, as the beginning of a message.
-fn troubles(census: Census<'_>) -> String {
-    census.silent().filter_map(|seen| seen.status().err()).map(|trouble| trouble + "; ").collect()
+fn troubles(round: Round<'_>) -> String {
+    round.silent().filter_map(|seen| seen.status().err()).map(|trouble| trouble + "; ").collect()
 }
 
 /// The id of a node with an empty folder. So a node that has lost its disk is a new member, and no old promise counts for it.

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use tokio::sync::Semaphore;
 
 use crate::scale::Scale;
-use crate::server::client::probe::{Card, Invitation, PATIENCE_NS, hear, say};
+use crate::server::client::probe::{Card, Invitation, TIMEOUT_NS, receive, send};
 use crate::server::connecting::dialling::Handshake;
 use crate::server::env::tasks::{Tasks, lock};
 use crate::server::env::{Env, Listener as _};
@@ -50,7 +50,7 @@ impl Responder {
         let scale = Scale(lock(&self.answer).told.election_timeout_ns.unwrap_or(0));
         let mut work = std::pin::pin!(work);
         // Kept until this future ends or is dropped, which aborts the answers under way.
-        let mut under_way = VecDeque::new();
+        let mut in_flight = VecDeque::new();
         loop {
             let next = async { (Arc::clone(&places).acquire_owned().await, listener.accept().await) };
             let (place, accepted) = tokio::select! {
@@ -59,21 +59,21 @@ impl Responder {
                 next = next => next,
             };
             let Ok(stream) = accepted else {
-                env.sleep_until(env.now().plus_ns(PATIENCE_NS / 100)).await;
+                env.sleep_until(env.now().plus_ns(TIMEOUT_NS / 100)).await;
                 continue;
             };
             let (this, env) = (Arc::clone(self), env.clone());
-            under_way.push_front(tasks.spawn_owned(async move {
-                crate::server::env::tasks::within(&env, scale.ns(PATIENCE_NS), this.respond(&env, stream)).await;
+            in_flight.push_front(tasks.spawn_owned(async move {
+                crate::server::env::tasks::within(&env, scale.ns(TIMEOUT_NS), this.respond(&env, stream)).await;
                 drop(place);
             }));
-            under_way.truncate(QUESTIONS_MAX);
+            in_flight.truncate(QUESTIONS_MAX);
         }
     }
 
     async fn respond<E: Env>(&self, env: &E, stream: E::Stream) {
         let Ok(Some(mut stream)) = env.admit(stream).await else { return };
-        let Handshake::Right((hello, receiver)) = hear(&mut stream).await else { return };
+        let Handshake::Right((hello, receiver)) = receive(&mut stream).await else { return };
         let Card { cluster, node, told, .. } = lock(&self.answer).clone();
         if env.role(&stream) != Role::Client {
             self.note(&hello, receiver.abilities(), &told);
@@ -84,7 +84,7 @@ impl Responder {
             let hello = Hello { cluster: cluster.unwrap_or_default(), from, to: NodeId(0), boot };
             let told = Introduction { seen_from: env.remote(&stream), ..told };
             // The other side asks again.
-            drop(say(&mut stream, &hello, Abilities { answers_pings: true, told, ..Abilities::default() }).await);
+            drop(send(&mut stream, &hello, Abilities { answers_pings: true, told, ..Abilities::default() }).await);
         }
     }
 

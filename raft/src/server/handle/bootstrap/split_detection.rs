@@ -63,7 +63,7 @@ async fn act_on<E: Env>(inner: &Inner<E>, seen: &[Sighting]) {
     }
     members_among(&own, seen)
         .filter(|(node, _)| !is_reached(&own, *node))
-        .for_each(|(node, address)| inner.hear_address(node, address));
+        .for_each(|(node, address)| inner.learn_address(node, address));
     if let Some(shared) = inner.shared.upgrade() {
         shared.note_problem(
             ProblemKind::Split,

@@ -20,7 +20,7 @@ use crate::node::request::Request;
 use crate::server::client::probe;
 use crate::server::client::probe::{Question, Sighting};
 use crate::server::cluster::{ClusterClient, Failure};
-use crate::server::connecting::cluster_pin::{Bond, are_kin};
+use crate::server::connecting::cluster_pin::{ClusterPin, are_kin};
 use crate::server::env::Env;
 use crate::server::files::PeersFile;
 use crate::status::{Breaker, Status};
@@ -36,14 +36,14 @@ const ROUND_NS: u64 = 1_000_000_000;
 const SILENCE_NS: u64 = 3_000_000_000;
 
 /// The settings of this work.
-pub(super) struct Upkeep {
+pub(super) struct Maintenance {
     pub list: Vec<String>,
     pub file: Option<PeersFile>,
     pub snapshot_interval: Option<Duration>,
     pub stops_when_removed: bool,
 }
 
-impl Upkeep {
+impl Maintenance {
     /// Works until the task is aborted.
     pub async fn run<E: Env>(mut self, inner: Arc<Inner<E>>) {
         let file = self.file.take();
@@ -99,7 +99,7 @@ impl Upkeep {
             // A member may have connected during the questions. It has told its address then, and this answer may be older.
             let own = &inner.status();
             for (member, address) in working_addresses(theirs, address).filter(|(id, _)| *id != own.id && !reaches(own, *id)) {
-                inner.hear_address(member, address);
+                inner.learn_address(member, address);
             }
             // The log of a node that is no member does not lead its client to the leader.
             if !inner.has_joined() && !mutant!(JoinKeepsFirstAddresses) || own.is_removed {
@@ -109,7 +109,7 @@ impl Upkeep {
         let has_new_leader = |theirs: &Status| are_kin(own, theirs) && theirs.leader.is_some_and(|id| own.member(id).is_none());
         if let Some(peer) = seen.iter().find(|seen| inner.has_joined() && seen.status().is_ok_and(has_new_leader)) {
             // The next round tries again.
-            drop(tell_address(inner, peer).await);
+            drop(announce_address(inner, peer).await);
         }
     }
 
@@ -128,8 +128,8 @@ impl Upkeep {
 
 /// Gives this member's address to the leader of a peer, if that leader looks for it elsewhere. The member's log lacks that leader, so
 /// no handshake would tell it.
-async fn tell_address<E: Env>(inner: &Inner<E>, peer: &Sighting) -> Result<(), Failure> {
-    let client = ClusterClient::of_sightings(&inner.env, std::slice::from_ref(peer), Bond::of_member(inner.scale))
+async fn announce_address<E: Env>(inner: &Inner<E>, peer: &Sighting) -> Result<(), Failure> {
+    let client = ClusterClient::of_sightings(&inner.env, std::slice::from_ref(peer), ClusterPin::of_member(inner.scale))
         .map_err(Failure::Address)?;
     let client = client.within(Duration::from_nanos(inner.scale.ns(SILENCE_NS)));
     let leader = client.status_of_leader(client.deadline()).await?;
@@ -145,7 +145,7 @@ async fn keep_file<E: Env>(inner: &Inner<E>, file: Option<PeersFile>) {
     while inner.hub.until(|view| view.is_running.then_some(())).await.is_ok() {
         let Ok((edited, back)) = file.begin_exchange(inner.status()).await else { return };
         match edited {
-            Ok(edited) => edited.iter().for_each(|(node, address)| inner.hear_address(*node, address)),
+            Ok(edited) => edited.iter().for_each(|(node, address)| inner.learn_address(*node, address)),
             Err(why) => tracing::warn!(target: "squall", node = inner.id.0, "{why}"),
         }
         file = back;

@@ -8,10 +8,10 @@
 use crate::membership::Configuration;
 use crate::node::request::{Reply, Request};
 use crate::server::client::{Client, Options};
-use crate::server::connecting::cluster_pin::Bond;
+use crate::server::connecting::cluster_pin::ClusterPin;
 use crate::server::env::Env;
 use crate::server::handle::Inner;
-use crate::server::shared_node::report::tell_of_removal;
+use crate::server::shared_node::report::log_removal;
 use crate::status::Status;
 use crate::types::{LogIndex, NodeId};
 
@@ -27,7 +27,7 @@ impl<E: Env> Inner<E> {
         }
         // The status is the older answer, so an entry up to its commit index cannot have been replaced in between.
         let options = Options::new(peer.cluster, peer.id, address);
-        let client = Client::bound(self.env.clone(), options, Bond::of_member(self.scale).into());
+        let client = Client::bound(self.env.clone(), options, ClusterPin::of_member(self.scale).into());
         let Ok(Reply::Members { since, members }) = client.ask(Request::Members, self.scale.ns(ANSWER_NS)).await else { return };
         let Ok(shared) = self.running() else { return };
         let is_proved = shared.has_core_that(&|core| {
@@ -40,7 +40,7 @@ impl<E: Env> Inner<E> {
             (was_added || has_all && !mutant!(BatchedRemovalMissed)) && proves_removal(self.id, own_since, peer, since, &members)
         });
         if is_proved && !mutant!(RemovalOnlyFromLog) {
-            tell_of_removal(self.id, since);
+            log_removal(self.id, since);
             self.hub.note_removal();
         }
     }

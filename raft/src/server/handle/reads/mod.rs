@@ -90,7 +90,7 @@ impl<E: Env> Inner<E> {
                 continue;
             };
             let turn = shared.turns().acquire().await;
-            match shared.read_beside(self.reads.all()) {
+            match shared.read_in_background(self.reads.all()) {
                 Ok(lent) => drop(lent.await),
                 Err(_) if self.is_witness() => self.reads.clear(),
                 // The node reads its disk, or has halted.

@@ -22,16 +22,18 @@ impl<E: Env> Untyped<E> {
         let Ok(awaits) = self.inner.running().map(|shared| Arc::clone(&shared.profile().awaits_epoch)) else { return Ok(()) };
         // Another member proves that an earlier start has got further.
         if awaits.load(Ordering::Acquire) && self.inner.status().members.len() == 1 {
-            self.within(Duration::from_nanos(within_ns)).tell_epoch().await.map_err(|failure| match self.inner.hub.view() {
-                Err(Failure::Halted(halted)) => BuildError::Halted(halted),
-                _ => BuildError::Join(format!("the state machine has not learned of its restore: {failure}")),
+            self.within(Duration::from_nanos(within_ns)).announce_epoch().await.map_err(|failure| {
+                match self.inner.hub.view() {
+                    Err(Failure::Halted(halted)) => BuildError::Halted(halted),
+                    _ => BuildError::Join(format!("the state machine has not learned of its restore: {failure}")),
+                }
             })?;
         }
         awaits.store(false, Ordering::Release);
         Ok(())
     }
 
-    async fn tell_epoch(&self) -> Result<(), Failure> {
+    async fn announce_epoch(&self) -> Result<(), Failure> {
         let (env, until, after_restore) = (&self.inner.env, self.client.deadline(), self.inner.hooks.after_restore);
         let epoch = Epoch::new(self.inner.status().cluster, env.wall_time());
         let made = self.read(Consistency::Local, Box::new(move |machine| Some(Box::new(after_restore(machine, &epoch))))).await?;

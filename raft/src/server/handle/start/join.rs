@@ -19,7 +19,7 @@ use crate::server::client::probe::member_at;
 use crate::server::cluster::Failure;
 use crate::server::connecting::backoff::Backoff;
 use crate::server::env::{Env, JoinFailure};
-use crate::server::handle::progress_timeout::{Patience, is_at_work};
+use crate::server::handle::progress_timeout::{ProgressTimeout, is_at_work};
 use crate::server::handle::{BuildError, Consistency, Role, Untyped, nanos};
 use crate::status::{Kind, Member, Status};
 use crate::types::{LocalTime, Term};
@@ -91,10 +91,10 @@ impl<E: Env> Untyped<E> {
     pub(in crate::server::handle) async fn join(&self, join: Join<'_>) -> Result<(), BuildError> {
         let env = &self.inner.env;
         let mut pauses = Backoff::new(PAUSE_NS.0, PAUSE_NS.1, env.entropy());
-        let (mut patience, mut seen, mut told_at) = (Patience::new(env.now(), join.within_ns), Seen::default(), env.now());
+        let (mut timeout, mut seen, mut told_at) = (ProgressTimeout::new(env.now(), join.within_ns), Seen::default(), env.now());
         loop {
             let hasty =
-                self.within(Duration::from_nanos(patience.left_ns(env.now())).clamp(STEP / 5, self.inner.scale.time(STEP)));
+                self.within(Duration::from_nanos(timeout.left_ns(env.now())).clamp(STEP / 5, self.inner.scale.time(STEP)));
             let (why, is_worth_waiting) = match hasty.step(join, &mut seen).await {
                 Ok(()) => return Ok(()),
                 Err(Wait::Failed(Failure::Halted(halted))) => return Err(BuildError::Halted(halted)),
@@ -109,12 +109,12 @@ impl<E: Env> Untyped<E> {
             let (status, now) = (self.inner.status(), env.now());
             // A node that has caught up makes no progress by following the writes of clients.
             if matches!(why, Wait::Behind | Wait::NotAdded) {
-                patience.reach(now, (status.applied_index, status.snapshot_bytes_done, seen.prepared_bytes));
+                timeout.reach(now, (status.applied_index, status.snapshot_bytes_done, seen.prepared_bytes));
             }
             if is_worth_waiting {
-                patience.work(now);
+                timeout.work(now);
             }
-            if patience.left_ns(now) == 0 {
+            if timeout.left_ns(now) == 0 {
                 if matches!(why, Wait::Behind) {
                     env.join_failed(JoinFailure::Lagging);
                 }

@@ -23,7 +23,7 @@ use super::bootstrap::split_detection;
 use super::builder::{Parts, Place, Settings};
 use super::driver::{AnyNode, Launch, Launcher, launcher};
 use super::events::Hub;
-use super::maintenance::{Upkeep, surplus};
+use super::maintenance::{Maintenance, surplus};
 use super::record::{self, Content, Record};
 use super::untyped::{Hooks, Inner, Owner, Untyped};
 use super::{BuildError, Builder, Consistency, Raft, Replicated, Role, health, nanos, survey};
@@ -171,7 +171,7 @@ fn check_finished(folder: &Path) -> Result<(), BuildError> {
 
 impl Settings {
     /// Returns whether the node may found a cluster.
-    pub(super) fn founds(&self) -> bool {
+    pub(super) fn bootstraps(&self) -> bool {
         (self.may_found || mutant!(ForbiddenBootstrap)) && self.role == Role::Voter
     }
 
@@ -213,7 +213,7 @@ impl Settings {
         if self.snapshot_interval.is_some_and(|interval| interval.is_zero()) {
             return Err(BuildError::Settings("snapshot_interval: found 0, expected a time".to_owned()));
         }
-        let (config, limits) = self.for_engine(&Record::of_founder(ClusterId(1), NodeId(1), String::new()), false);
+        let (config, limits) = self.for_engine(&Record::of_bootstrapper(ClusterId(1), NodeId(1), String::new()), false);
         Ok(limits.validate_with(&config)?)
     }
 
@@ -302,14 +302,14 @@ async fn prepare<E: Env>(
 ) -> Result<Outcome, BuildError> {
     let node = known.as_ref().map_or_else(|| draw_id(env), |record| record.me.node);
     let (cluster, given) = (known.as_ref().map(|record| record.cluster), settings.own_address(&listener.address())?);
-    let yields = if known.is_some() { content.has_met_copy } else { !settings.founds() };
-    let (config, limits) = settings.for_engine(&Record::of_founder(ClusterId(1), node, String::new()), false);
+    let yields = if known.is_some() { content.has_met_copy } else { !settings.bootstraps() };
+    let (config, limits) = settings.for_engine(&Record::of_bootstrapper(ClusterId(1), node, String::new()), false);
     let scale = Scale::of(&config.timing);
     let told = Introduction { address: given.clone(), is_starting: true, yields, election_timeout_ns: scale.to_tell(), ..told };
     let responder = Responder::new(Card { cluster, node, told, ..Card::default() }, settings.cluster);
     let known = known.map(|record| Known {
         has_peers: !record.peers.is_empty() || file.is_some_and(|file| file.addresses().len() > 1),
-        is_new_cluster: record.is_founder() && !content.has_joined,
+        is_new_cluster: record.is_bootstrapper() && !content.has_joined,
         has_met_copy: content.has_met_copy && !mutant!(CopyForgotten),
         record,
     });
@@ -322,7 +322,7 @@ async fn prepare<E: Env>(
         given,
         bound: listener.address(),
         quiet_until: env.now().plus_ns(quiet_ns),
-        no_founding: file.filter(|file| !file.addresses().is_empty()).map(|file| {
+        no_bootstrap: file.filter(|file| !file.addresses().is_empty()).map(|file| {
             format!(
                 "found {} of a former member, but no log and no other member; mount the log's volume, or remove that file to \
                  bootstrap a new, empty cluster",
@@ -337,7 +337,7 @@ async fn prepare<E: Env>(
         let mut outcome = search.run(known.as_ref()).await?;
         let record = &mut outcome.record;
         // Each copy of a restored folder draws another origin here.
-        let draws = record.is_founder() && record.origin.is_none() && !content.was_used;
+        let draws = record.is_bootstrapper() && record.origin.is_none() && !content.was_used;
         if draws {
             (record.origin, record.is_restored) = (Some(draw(env, DRAWN_DIGITS)), known.is_some());
         }
@@ -432,21 +432,21 @@ fn start<E: Env>(
             record.peers.iter().for_each(|(node, address)| inner.client.know(*node, address));
         }
         let edited = file.iter().flat_map(|file| file.addresses().clone()).filter(|_| content.was_used);
-        edited.for_each(|(node, address)| inner.hear_address(node, &address));
+        edited.for_each(|(node, address)| inner.learn_address(node, &address));
         let Settings { snapshot_interval, stops_when_removed, role, scrub_rate, .. } = settings;
-        let upkeep = Upkeep { list: settings.list.clone(), file, snapshot_interval, stops_when_removed };
+        let maintenance = Maintenance { list: settings.list.clone(), file, snapshot_interval, stops_when_removed };
         let (list, member) = (settings.list.clone(), Arc::clone(&inner));
-        let upkeep = async move {
+        let maintenance = async move {
             tokio::join!(
                 biased;
-                upkeep.run(Arc::clone(&member)),
+                maintenance.run(Arc::clone(&member)),
                 health::watch(&member),
                 split_detection::watch(&member, &list),
                 health::folder::watch(&member, scrub_rate),
                 surplus::watch(&member),
             );
         };
-        let owner = Owner { upkeep: env.spawn(upkeep), inner: Arc::clone(&inner) };
+        let owner = Owner { maintenance: env.spawn(maintenance), inner: Arc::clone(&inner) };
         let raft = Untyped { client: inner.client.clone(), inner, _owner: Some(Arc::new(Mutex::new(owner))) };
         let join = Join { list: &settings.list, role, voters, within_ns: join_within_ns(&settings, scale), silence };
         take_part(&raft, &seen, join).await?;
@@ -468,7 +468,7 @@ async fn take_part<E: Env>(raft: &Untyped<E>, seen: &[Sighting], join: Join<'_>)
         drop(raft.shutdown().await);
         return Err(BuildError::Contradiction(objection));
     }
-    split_detection::members_among(&status, seen).for_each(|(node, address)| raft.inner.hear_address(node, address));
+    split_detection::members_among(&status, seen).for_each(|(node, address)| raft.inner.learn_address(node, address));
     survey::begin(Arc::clone(&raft.inner)).await;
     if !raft.inner.has_joined() {
         raft.begin_epoch(join.within_ns).await?;

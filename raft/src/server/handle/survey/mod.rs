@@ -167,7 +167,7 @@ impl<E: Env> Survey<E> {
         let Ok(shared) = self.inner.running() else { return };
         let (_turn, applied, surveyed) = (shared.turns().acquire().await, shared.applied(), self.inner.hooks.surveyed);
         let sample: Read = Box::new(move |machine| surveyed(machine).map(|typed| typed.sample(at, applied.index())).and(None));
-        if let Ok(lent) = shared.read_beside(sample) {
+        if let Ok(lent) = shared.read_in_background(sample) {
             drop(lent.await);
         }
     }

@@ -11,14 +11,14 @@ use super::levels::{Level, Told};
 use crate::node::request::{Reply, Request};
 use crate::scale::Scale;
 use crate::server::client::{Client, Options};
-use crate::server::connecting::cluster_pin::Bond;
+use crate::server::connecting::cluster_pin::ClusterPin;
 use crate::server::env::Env;
 use crate::server::handle::typed::layout::stamp;
 use crate::status::{Kind, Status};
 use crate::types::NodeId;
 
 /// The time limit for an answer.
-const PATIENCE_NS: u64 = 1_000_000_000;
+const TIMEOUT_NS: u64 = 1_000_000_000;
 
 /// The members that have a state.
 pub(super) struct Peers<E: Env>(pub BTreeMap<NodeId, Peer<E>>);
@@ -44,9 +44,9 @@ impl<E: Env> Peers<E> {
             let (tell, answer) = oneshot::channel();
             if let Some(address) = &member.address {
                 let options = Options::new(own.cluster, member.id, address);
-                let connect = || Arc::new(Client::bound(env.clone(), options, Bond::of_member(scale).quiet().into()));
+                let connect = || Arc::new(Client::bound(env.clone(), options, ClusterPin::of_member(scale).quiet().into()));
                 let client = Arc::clone(&peer.link.get_or_insert_with(|| (address.clone(), connect())).1);
-                env.spawn(async move { drop(tell.send(ask(&client, known, scale.ns(PATIENCE_NS)).await)) });
+                env.spawn(async move { drop(tell.send(ask(&client, known, scale.ns(TIMEOUT_NS)).await)) });
             }
             pending.push((member.id, peer, answer));
         }
@@ -64,19 +64,19 @@ impl<E: Env> Peers<E> {
 }
 
 /// The status of a member, and the level that it reads. `known` is a version that it reads, if no higher one matters.
-async fn ask<E: Env>(client: &Client<E>, known: Option<u32>, patience_ns: u64) -> Option<(Status, Level)> {
-    let Ok(Reply::Status(status)) = client.ask(Request::Status, patience_ns).await else { return None };
+async fn ask<E: Env>(client: &Client<E>, known: Option<u32>, timeout_ns: u64) -> Option<(Status, Level)> {
+    let Ok(Reply::Status(status)) = client.ask(Request::Status, timeout_ns).await else { return None };
     let version = match status.version.or(known) {
         Some(version) => version,
-        None => version_of_older(client, status.machine.as_ref()?, patience_ns).await?,
+        None => version_of_older(client, status.machine.as_ref()?, timeout_ns).await?,
     };
     let reads = Level::new(version, status.version.is_some());
     Some((*status, reads))
 }
 
 /// The first release of the handle tells its version only when it refuses a newer query. That release's words cannot change.
-async fn version_of_older<E: Env>(client: &Client<E>, machine: &str, patience_ns: u64) -> Option<u32> {
+async fn version_of_older<E: Env>(client: &Client<E>, machine: &str, timeout_ns: u64) -> Option<u32> {
     let query = stamp(machine, u32::MAX).into();
-    let Ok(Reply::Answered { output, .. }) = client.ask(Request::LocalQuery { query }, patience_ns).await else { return None };
+    let Ok(Reply::Answered { output, .. }) = client.ask(Request::LocalQuery { query }, timeout_ns).await else { return None };
     str::from_utf8(&output).ok()?.rsplit_once("expected at most ")?.1.parse().ok()
 }

@@ -122,7 +122,7 @@ impl Credentials {
 
 /// The period of the authority that vouches longest for a chain. The others may be left from a rotation, and their end does no harm.
 fn period_of_signer(
-    authorities: &[CertificateDer<'_>],
+    cas: &[CertificateDer<'_>],
     chain: &[CertificateDer<'_>],
     algorithms: WebPkiSupportedAlgorithms,
 ) -> Option<Period> {
@@ -132,5 +132,5 @@ fn period_of_signer(
             ours.verify_for_usage(algorithms.all, &[anchor], &chain[1..], now, KeyUsage::client_auth(), None, None).is_ok()
         })
     };
-    authorities.iter().filter(has_signed).filter_map(Period::of).max_by_key(|period| period.last_s)
+    cas.iter().filter(has_signed).filter_map(Period::of).max_by_key(|period| period.last_s)
 }

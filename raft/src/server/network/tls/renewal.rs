@@ -14,7 +14,7 @@ use super::{Tls, TlsError};
 use crate::server::env::tasks::lock;
 
 /// The longest wait for the files. A volume that hangs must not stop handshakes.
-const PATIENCE: Duration = Duration::from_millis(50);
+const TIMEOUT: Duration = Duration::from_millis(50);
 
 /// The time for which a renewal may be half done before that is a problem.
 const GRACE_S: u64 = 5;
@@ -62,7 +62,7 @@ impl Tls {
             tokio::task::spawn_blocking(move || tls.note_refusal(watched.take_if_changed(&tls).err())).await
         };
         // A read that ends late serves the next handshake.
-        drop(tokio::time::timeout(PATIENCE, look).await);
+        drop(tokio::time::timeout(TIMEOUT, look).await);
     }
 
     fn note_refusal(&self, error: Option<TlsError>) {

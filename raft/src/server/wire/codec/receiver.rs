@@ -6,12 +6,11 @@
 
 use bytes::{Bytes, BytesMut};
 
+use super::{CodecError, Limits, PART_HEADER_LEN, TooLong};
 use crate::message::Message;
 use crate::node::request::{Reply, Request};
 use crate::server::wire::frame::{Decoder, Frame, Kind};
 use crate::server::wire::{self, Abilities, Hello, ReplyMirror, RequestMirror};
-
-use super::{CodecError, Limits, PART_HEADER_LEN, TooLong};
 
 /// Payloads up to this length are decoded in the read buffer, and the parts that are kept are copied. The log's cache counts only
 /// their length, and a shared one would keep a buffer of up to 256 KiB alive. A longer payload is a large share of its buffer.
@@ -50,7 +49,7 @@ pub enum Incoming {
 pub struct Receiver {
     frames: Decoder,
     message_bytes_max: u32,
-    under_way: Option<Assembly>,
+    in_flight: Option<Assembly>,
     /// The length of the longest message in parts. The next one gets as much memory, because memory that grows is copied.
     longest: usize,
     abilities: Abilities,
@@ -73,7 +72,7 @@ impl Receiver {
         Self {
             frames,
             message_bytes_max: limits.message_bytes_max,
-            under_way: None,
+            in_flight: None,
             longest: 0,
             abilities: Abilities::default(),
             failed: None,
@@ -97,7 +96,7 @@ impl Receiver {
         let taken = self.take();
         if let Err(error) = &taken {
             self.failed = Some(error.clone());
-            self.under_way = None;
+            self.in_flight = None;
         }
         taken
     }
@@ -105,7 +104,7 @@ impl Receiver {
     /// Returns whether a long message has arrived in part.
     #[must_use]
     pub fn is_assembling(&self) -> bool {
-        self.under_way.is_some()
+        self.in_flight.is_some()
     }
 
     /// The abilities of the other side, from its handshake.
@@ -122,7 +121,7 @@ impl Receiver {
             return Err(error.clone());
         }
         self.frames.end()?;
-        self.under_way.as_ref().map_or(Ok(()), |assembly| Err(CodecError::CutOff { found: assembly.parts }))
+        self.in_flight.as_ref().map_or(Ok(()), |assembly| Err(CodecError::CutOff { found: assembly.parts }))
     }
 
     fn take(&mut self) -> Result<Option<Incoming>, CodecError> {
@@ -147,7 +146,7 @@ impl Receiver {
     fn assemble(&mut self, part: Kind, payload: &[u8]) -> Result<Option<(Kind, Bytes)>, CodecError> {
         let (kind, ordinal, piece) = open_part(payload)?;
         let begin = || Assembly { kind, parts: 0, bytes: BytesMut::with_capacity(self.longest) };
-        let assembly = self.under_way.get_or_insert_with(begin);
+        let assembly = self.in_flight.get_or_insert_with(begin);
         if (ordinal, kind) != (assembly.parts, assembly.kind) {
             let (expected, expected_kind) = (assembly.parts, assembly.kind);
             return Err(CodecError::UnexpectedPart { found: ordinal, found_kind: kind, expected, expected_kind });
@@ -164,7 +163,7 @@ impl Receiver {
         self.longest = self.longest.max(assembly.bytes.len());
         // The log's cache may keep the bytes, and counts only their length.
         let fit = |bytes: BytesMut| if bytes.len() < self.longest / 2 { Bytes::copy_from_slice(&bytes) } else { bytes.freeze() };
-        Ok(self.under_way.take().map(|assembly| (assembly.kind, fit(assembly.bytes))))
+        Ok(self.in_flight.take().map(|assembly| (assembly.kind, fit(assembly.bytes))))
     }
 }
 

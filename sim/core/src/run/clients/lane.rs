@@ -22,7 +22,7 @@ use crate::system::{Asked, Begin, Caller, Next, ReplyOf, RequestOf, System, Turn
 const REFUSED_PAUSE_NS: u64 = 10_000_000;
 
 /// Longer than any run.
-const PATIENCE_MAX_NS: u64 = 3_600_000_000_000;
+const TIMEOUT_MAX_NS: u64 = 3_600_000_000_000;
 
 /// The most times that the timeout doubles from attempt to attempt. Without longer timeouts, repeated requests would
 /// overload a system that is slower than a timeout.
@@ -343,9 +343,9 @@ impl<S: System> Lane<S> {
     fn patience_ns(&self, shared: &Shared<S>, context: &ClientContext<'_, S>) -> u64 {
         let (timeout_ns, tries) = (shared.mine().timeout.0, shared.mine().retries.saturating_add(1));
         match self.cursor % 4 {
-            _ if !context.may_give_up => PATIENCE_MAX_NS,
+            _ if !context.may_give_up => TIMEOUT_MAX_NS,
             0 => timeout_ns,
-            _ => timeout_ns.saturating_mul(tries).min(PATIENCE_MAX_NS),
+            _ => timeout_ns.saturating_mul(tries).min(TIMEOUT_MAX_NS),
         }
     }
 

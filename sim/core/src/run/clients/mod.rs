@@ -23,8 +23,8 @@ use crate::plan::{Pace, Plan};
 use crate::run::clients::live::Live;
 use crate::system::{ReplyOf, RequestOf, System};
 #[doc(hidden)]
-pub use crate::systems::squall::log_order;
-pub use crate::systems::squall::subject;
+pub use crate::systems::engine::log_order;
+pub use crate::systems::engine::subject;
 
 #[expect(deprecated, reason = "they stay for those who use them")]
 pub use crate::deprecated::{Desk, Wish};

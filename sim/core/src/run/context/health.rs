@@ -48,11 +48,11 @@ impl<S: System> Context<'_, S> {
 
     /// Returns the healthy quorum that must make progress, or ends the run as unavailable.
     #[doc(hidden)]
-    pub fn core_or_end(&mut self, hooks: &S::Hooks) -> Option<Vec<NodeId>> {
-        let core = progress::healthy_quorum(self, hooks);
-        if core.is_none() {
+    pub fn quorum_or_end(&mut self, hooks: &S::Hooks) -> Option<Vec<NodeId>> {
+        let quorum = progress::healthy_quorum(self, hooks);
+        if quorum.is_none() {
             self.ended.get_or_insert(Ending::Unavailable);
         }
-        core
+        quorum
     }
 }

@@ -57,7 +57,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     }
 
     #[inline(never)] // Few steps need a context, so the others must not pay for it.
-    pub(super) fn tell(&mut self, notice: Notice<'_, S>, observer: &mut Watcher<'_, S>) {
+    pub(super) fn notify(&mut self, notice: Notice<'_, S>, observer: &mut Watcher<'_, S>) {
         let (hooks, mut cx) = self.lend(observer);
         hooks.notice(&mut cx, notice);
     }

@@ -139,7 +139,7 @@ impl<S: System> Context<'_, S> {
     #[doc(hidden)]
     pub fn end_slow_operations(&mut self) {
         let weather = DiskWeather { slow_ppm: 0, ..settings::disks(self.plan, self.plan.disk.fsync, false) };
-        for node in self.healing.core.iter().filter(|_| self.plan.disk.slow_ppm > 0) {
+        for node in self.healing.quorum.iter().filter(|_| self.plan.disk.slow_ppm > 0) {
             self.arena.set_disk_weather(*node, weather, &mut Both::of(self.judge, self.observer));
         }
     }

@@ -31,7 +31,7 @@ use crate::run::faults::actions::{Action, Alarm, AlarmKind, Outputs, RotPlace, S
 use crate::run::faults::targets::{Links, directed, links_of, resolve_many, settle};
 use crate::run::record::course::Struck;
 use crate::scenario::{Capability, Cut, Event, Family, Nanos, Range, Target, What};
-pub use crate::systems::squall::operator::rot;
+pub use crate::systems::engine::operator::rot;
 
 /// The faults of a plan during a run.
 #[derive(Clone, Debug)]
@@ -362,7 +362,7 @@ impl Faults {
         let met = self.met.get(&i).copied();
         let mut what = met.map_or_else(|| fault.what.clone(), |node| fault.what.met(node));
         what.replace_whole_targets(|who| settle(who, &mut self.names, cluster, &mut stream));
-        let (hit, nodes) = self.strike((i, fault), &what, cluster, &mut stream, outputs);
+        let (hit, nodes) = self.hit_targets((i, fault), &what, cluster, &mut stream, outputs);
         if nodes.is_empty() {
             return;
         }
@@ -386,7 +386,7 @@ impl Faults {
     }
 
     /// Resolves the target and outputs the immediate actions. Nothing happens if no node matches.
-    fn strike(
+    fn hit_targets(
         &mut self,
         (i, fault): (u32, &Fault),
         what: &What,
@@ -564,7 +564,7 @@ impl Faults {
                 self.recompute(&hit, outputs);
                 self.resume(i, nodes, outputs);
             }
-            Hit::Links(links) | Hit::Flapping { links, cut: true, .. } => mend(links, outputs),
+            Hit::Links(links) | Hit::Flapping { links, cut: true, .. } => heal(links, outputs),
             Hit::Storage(nodes) => {
                 outputs.actions.extend(nodes.iter().map(|node| Action::Relieve { node: *node, fault: i }));
             }
@@ -609,7 +609,7 @@ impl Faults {
         if *cut {
             outputs.actions.extend(links.iter().map(|&(from, to)| Action::Cut { from, to }));
         } else {
-            mend(links, outputs);
+            heal(links, outputs);
         }
         let turn_ns = stream.between(lasts.low.0, lasts.high.0);
         outputs.alarms.push(Alarm { at_ns: now_ns.saturating_add(turn_ns.max(1)), what: AlarmKind::Flap(i) });
@@ -630,7 +630,7 @@ fn cut_links(cut: &Cut, cluster: &Cluster, stream: &mut Stream, outputs: &mut Ou
     (links, nodes)
 }
 
-fn mend(links: &[(u64, u64)], outputs: &mut Outputs) {
+fn heal(links: &[(u64, u64)], outputs: &mut Outputs) {
     outputs.actions.extend(links.iter().map(|&(from, to)| Action::Mend { from, to }));
 }
 

@@ -21,6 +21,8 @@ use squall_raft::types::NodeId;
 use crate::arena::Arena;
 use crate::network::LinkFaults;
 use crate::plan::Op;
+#[cfg(doc)]
+use crate::plan::Plan;
 use crate::run::clients::Client;
 use crate::run::faults::Calm;
 use crate::run::faults::actions::Outputs;
@@ -29,15 +31,12 @@ use crate::scenario::{Mark, Quiet};
 use crate::system::{Caught, Hooks, Judging, Notice, Proposal, Standing, Symptom, System, Watcher};
 use crate::world::ClientId;
 
-#[cfg(doc)]
-use crate::plan::Plan;
-
 /// The core and the times of the liveness phase.
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct Healing {
     /// The nodes that must make progress, in ascending order. Before the healing these are all nodes.
-    pub core: Vec<NodeId>,
+    pub quorum: Vec<NodeId>,
     /// The end of the safety phase.
     pub at_ns: u64,
     /// The system's progress at that time.
@@ -50,7 +49,7 @@ pub struct Healing {
 
 impl Healing {
     pub fn new(nodes: u64) -> Self {
-        Self { core: (1..=nodes).map(NodeId).collect(), at_ns: 0, progress: 0, quiet_at_ns: u64::MAX, quiet: None }
+        Self { quorum: (1..=nodes).map(NodeId).collect(), at_ns: 0, progress: 0, quiet_at_ns: u64::MAX, quiet: None }
     }
 }
 
@@ -59,15 +58,15 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     pub(in crate::run) fn heal(&mut self, observer: &mut Watcher<'_, S>) {
         let mut outputs = Outputs::default();
         self.faults.heal(&mut outputs);
-        self.obey(outputs, observer);
+        self.inject(outputs, observer);
         self.tried.settle(None, &self.judge.sight().disks);
         self.start_all_whole(observer);
-        self.tell(Notice::Heals, observer);
+        self.notify(Notice::Heals, observer);
         let (hooks, mut cx) = self.lend(observer);
-        let Some(core) = cx.core_or_end(hooks) else { return };
-        self.clients.asked.clone_from(&core);
-        self.healing.core = core;
-        self.mark_core();
+        let Some(quorum) = cx.quorum_or_end(hooks) else { return };
+        self.clients.asked.clone_from(&quorum);
+        self.healing.quorum = quorum;
+        self.mark_quorum();
         let now_ns = self.arena.now();
         let timeout_ns = self.plan.engine.election_timeout.high.0;
         let half_ns = self.plan.settle_election_timeouts.saturating_mul(timeout_ns) / 2;
@@ -90,9 +89,9 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         }
     }
 
-    fn mark_core(&mut self) {
-        let leader_outside = self.sight().cluster.leader().is_some_and(|leader| !self.healing.core.contains(&NodeId(leader)));
-        let is_smaller = (self.healing.core.len() as u64) < self.plan.nodes;
+    fn mark_quorum(&mut self) {
+        let leader_outside = self.sight().cluster.leader().is_some_and(|leader| !self.healing.quorum.contains(&NodeId(leader)));
+        let is_smaller = (self.healing.quorum.len() as u64) < self.plan.nodes;
         let marks = &mut self.sight_mut().marks;
         marks.hit_if(is_smaller, Mark::CoreSmallerThanCluster);
         marks.hit_if(leader_outside, Mark::LeaderOutsideCore);
@@ -104,11 +103,11 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         self.faults.calm_down(Calm { network, fsync: self.plan.disk.fsync, rates_ppm: BTreeMap::new() });
         let both = &mut Both::of(&mut self.judge, observer);
         for from in (1..=self.plan.nodes).map(NodeId) {
-            let in_core = self.healing.core.contains(&from);
-            let rate_ppm = if in_core { 1_000_000 } else { self.faults.rate_ppm(from.0) };
+            let in_quorum = self.healing.quorum.contains(&from);
+            let rate_ppm = if in_quorum { 1_000_000 } else { self.faults.rate_ppm(from.0) };
             self.arena.set_clock_rate(from, rate_ppm, both);
             for to in (1..=self.plan.nodes).map(NodeId).filter(|to| *to != from) {
-                let healed = in_core && self.healing.core.contains(&to);
+                let healed = in_quorum && self.healing.quorum.contains(&to);
                 let weather = if healed { network } else { self.faults.link_weather(from.0, to.0) };
                 self.arena.set_link_weather(from, to, settings::links(&weather), both);
                 if healed {

@@ -25,7 +25,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         for (event, node) in std::mem::take(&mut self.judge.sight_mut().happened) {
             self.faults.on_named_event(self.arena.now(), event, node, &self.judge.sight().cluster, &mut outputs);
         }
-        self.obey(outputs, observer);
+        self.inject(outputs, observer);
     }
 
     /// Finds the nodes that the target `Spare` matches, if this alarm begins a fault.
@@ -35,7 +35,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         }
     }
 
-    pub(in crate::run) fn obey(&mut self, outputs: Outputs, observer: &mut Watcher<'_, S>) {
+    pub(in crate::run) fn inject(&mut self, outputs: Outputs, observer: &mut Watcher<'_, S>) {
         for (i, nodes) in outputs.began {
             self.note_fault(i, &nodes, observer);
         }
@@ -53,7 +53,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         let Some(fault) = plan.faults.get(i as usize) else {
             return;
         };
-        self.tell(Notice::FaultBegins(&fault.what, nodes), observer);
+        self.notify(Notice::FaultBegins(&fault.what, nodes), observer);
         // A disk fault reports its own effect when it is injected, and an order when it is answered.
         if !matches!(fault.what.family(), Family::Storage | Family::Operator) {
             self.tried.note(i, true);
@@ -119,12 +119,12 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
                 unreachable!("found {action:?}, expected `Action::Order`")
             }
         };
-        self.tell(Notice::Inject(of_system), observer);
+        self.notify(Notice::Inject(of_system), observer);
     }
 
     #[allow(clippy::wildcard_enum_match_arm, reason = "`act` has sorted every variant")]
     fn act_on_arena(&mut self, kind: ArenaAction, action: &Action, observer: &mut Watcher<'_, S>) {
-        self.tell(Notice::ArenaActs(kind), observer);
+        self.notify(Notice::ArenaActs(kind), observer);
 
         let both = &mut Both::of(&mut self.judge, observer);
         let arena = &mut self.arena;

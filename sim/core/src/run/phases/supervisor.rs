@@ -72,7 +72,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         for node in std::mem::take(&mut self.sight_mut().recovered) {
             let again = self.supervisor.came_up(node);
             self.sight_mut().marks.hit_if(again, Mark::HaltedNodeCameBack);
-            self.tell(Notice::CameUp(NodeId(node)), observer);
+            self.notify(Notice::CameUp(NodeId(node)), observer);
         }
     }
 
@@ -116,7 +116,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         self.faults.on_disk_op(self.arena.now(), node.0, nth, &self.judge.sight().cluster, &mut outputs);
         let struck = !outputs.began.is_empty();
         let power = self.judge.sight().disks.power_losses();
-        self.obey(outputs, observer);
+        self.inject(outputs, observer);
         let has_lost_power = struck && self.judge.sight().disks.power_losses() > power;
         self.sight_mut().marks.hit_if(has_lost_power, Mark::PowerLostAtDiskOperation);
         self.arena.break_before_disk_op(node, self.faults.next_disk_op(nth));

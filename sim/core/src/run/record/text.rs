@@ -12,7 +12,7 @@ pub use crate::deprecated::Reported;
 use crate::disk::words;
 use crate::plan::Plan;
 use crate::system::Described;
-pub use crate::systems::squall::words::{line, name};
+pub use {crate::systems::engine::words::line, crate::systems::engine::words::name};
 use crate::world::{ClientId, DropReason, WorldEvent};
 
 /// The most characters of a payload that are shown.

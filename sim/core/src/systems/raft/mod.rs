@@ -1,6 +1,6 @@
 //! The checks and marks that hold for any Raft. They see only the neutral observations of [`squall_checkers::raft`].
 //!
-//! Not here: the promises of our engine ([`super::squall`]).
+//! Not here: the promises of our engine ([`super::engine`]).
 
 mod logs;
 mod own_terms;

@@ -34,9 +34,9 @@ impl Checks {
         let has_huge_answer =
             verb == Verb::Recite && command.as_ref().is_some_and(|it| long_bytes(it.id) > MESSAGE_BYTES as usize);
         let may_be_new = command.is_none_or(|it| it.version > 1 || it.odd != Odd::Plain || it.new.len() > 4_096);
-        let gives_up_early = end.took_ns < call.patience.in_ns() && waits_to_the_end(begun, end);
+        let gives_up_early = end.took_ns < call.timeout.in_ns() && waits_to_the_end(begun, end);
         let is_order = matches!(promise, Promise::HandOver | Promise::Campaign | Promise::Snapshot | Promise::Backup);
-        let is_hurried = call.patience.in_ns() < self.calm.prompt_ns || self.waits_for_writes(begun);
+        let is_hurried = call.timeout.in_ns() < self.calm.prompt_ns || self.waits_for_writes(begun);
         let is_troubled = !is_calm || is_hurried;
         let is_fenced_out = call.method.is_fenced() && !has_led_throughout(begun, end, roster);
         // The first says whether the call can fail so at all, and the second whether it may do so now.

@@ -8,7 +8,7 @@ use squall_raft::status::{Kind, Member};
 use squall_raft::{LogIndex, Status};
 
 use super::super::methods::Method;
-use super::super::reports::Found;
+use super::super::reports::Success;
 use super::ledger::Claim;
 use super::{Begun, Checks, Promise, Return, Rules, Verdict};
 use crate::roster::{Roster, Seat};
@@ -38,7 +38,7 @@ impl Checks {
     }
 
     /// Returns the number of commands in the state that was read.
-    fn read(&self, begun @ Begun { call, .. }: &Begun, found: &Found) -> Result<usize, super::Breach> {
+    fn read(&self, begun @ Begun { call, .. }: &Begun, found: &Success) -> Result<usize, super::Breach> {
         let ledger = &self.ledgers[begun.ledger];
         let index = found.index.or_else(|| store::last_index(found.answer.as_ref()?)).unwrap_or_default();
         let last_command = |index| ledger.index(ledger.count(index));
@@ -58,7 +58,7 @@ impl Checks {
     }
 
     /// Returns the number of commands in a backup, and its state.
-    fn backup(&self, begun: &Begun, found: &Found) -> Result<(usize, Option<String>), super::Breach> {
+    fn backup(&self, begun: &Begun, found: &Success) -> Result<(usize, Option<String>), super::Breach> {
         let (ledger, index) = (&self.ledgers[begun.ledger], found.index.unwrap_or_default());
         BACKUPS.reaches(index, ledger.index(begun.answered), "a backup lacks a command that was answered before")?;
         let state = store::in_backup(&found.backup, LogIndex(index)).map(|state| state.to_string());
@@ -66,7 +66,7 @@ impl Checks {
         Ok((ledger.count(index), state))
     }
 
-    fn other(&self, begun @ Begun { call, .. }: &Begun, found: &Found, seat: &Seat) -> Verdict {
+    fn other(&self, begun @ Begun { call, .. }: &Begun, found: &Success, seat: &Seat) -> Verdict {
         let (ledger, index) = (&self.ledgers[begun.ledger], found.index.unwrap_or_default());
         let applied = if call.method.is_of_handle() { seat.applied } else { ledger.applied };
         let term = found.nodes.first().map_or(0, |node| ledger.last_term_of(*node));

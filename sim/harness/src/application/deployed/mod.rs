@@ -10,18 +10,17 @@ mod served;
 
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Weak;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
 use bytes::Bytes;
 use squall_checkers::violation::{Property, Violation};
 use squall_core::fault_model::{Excuse, Excuses};
-use squall_raft::StateMachine as _;
 use squall_raft::applier::erased::AnyMachine;
 use squall_raft::node::Node;
 use squall_raft::server::env::Env as _;
-use squall_raft::{Applying, BuildError, Failure, LogIndex};
+use squall_raft::{Applying, BuildError, Failure, LogIndex, StateMachine as _};
 
 pub use self::actors::Actors;
 pub use self::context::{Context, Held, Owed};
@@ -179,7 +178,7 @@ impl Service for Deployed {
             .filter(AnyMachine::has_light_snapshots)
     }
 
-    fn beside(&self, member: Member) -> Task<'_, ()> {
+    fn in_background(&self, member: Member) -> Task<'_, ()> {
         Box::pin(self.run_tasks(member))
     }
 

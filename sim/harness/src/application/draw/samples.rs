@@ -43,10 +43,10 @@ pub struct Samples {
 }
 
 /// Samples by the name and the reader of their type. Serde gives one name to all wrappers for `deserialize_with` in a struct.
-type ByType = BTreeMap<(&'static str, usize), Arc<Found>>;
+type ByType = BTreeMap<(&'static str, usize), Arc<OfType>>;
 
 #[derive(Debug)]
-pub(super) struct Found {
+pub(super) struct OfType {
     pub samples: Vec<Value>,
     /// Beginnings of values with a part that needs an example.
     pub refused: Vec<Value>,
@@ -72,11 +72,11 @@ impl Samples {
         lacking.min_by_key(|(_, it)| it.samples.len()).map(|((name, _), _)| *name)
     }
 
-    pub(super) fn of(&self, name: &'static str, reader: Reader) -> Arc<Found> {
+    pub(super) fn of(&self, name: &'static str, reader: Reader) -> Arc<OfType> {
         Arc::clone(self.found().entry((name, reader as usize)).or_insert_with(|| self.search(reader).into()))
     }
 
-    fn search(&self, reader: Reader) -> Found {
+    fn search(&self, reader: Reader) -> OfType {
         let mut search = Search { reader, draw: Draw::fixed(), examples: parts(&self.examples), turn: None, refused: Vec::new() };
         let mut found = Vec::new();
         for turn in 0..SAMPLES {
@@ -89,7 +89,7 @@ impl Samples {
         // An example may show a variant that the search cannot find.
         let examples = Vec::from_iter(self.examples.iter().filter(|example| reader(example).is_ok()));
         found.extend(examples.iter().cycle().take(examples.len().max(SAMPLES / 4)).copied().cloned());
-        Found { samples: found, refused: search.refused }
+        OfType { samples: found, refused: search.refused }
     }
 }
 

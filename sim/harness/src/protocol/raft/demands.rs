@@ -33,7 +33,7 @@ pub(crate) fn direct_clients(cx: &mut Context<'_, OwnProtocol>) {
     let Some(leader) = cx.judge.sight.cluster.leader() else { return };
     let members = cx.judge.raft.node(leader).members;
     cx.clients.asked =
-        cx.node_ids().filter(|node| node.0 == leader || members.has(node.0) && cx.healing().core.contains(node)).collect();
+        cx.node_ids().filter(|node| node.0 == leader || members.has(node.0) && cx.healing().quorum.contains(node)).collect();
 }
 
 /// The first demand that the cluster does not meet now, in words. A demand on any cluster also has its name.
@@ -55,7 +55,7 @@ fn lag(cx: &Context<'_, OwnProtocol>, leader: u64) -> Option<String> {
     if commit < last {
         return Some(format!("the leader, node {leader}, has committed up to index {commit}, expected its last index {last}"));
     }
-    let NodeId(node) = cx.healing().core.iter().find(|NodeId(node)| members.has(*node) && raft.node(*node).applied != last)?;
+    let NodeId(node) = cx.healing().quorum.iter().find(|NodeId(node)| members.has(*node) && raft.node(*node).applied != last)?;
     let (own, of_leader) = (raft.node(*node), format!("the leader, node {leader}, up to index {last}"));
     Some(match own.log.len() as u64 {
         _ if own.term > raft.node(leader).term => format!("node {node} has a higher term than its leader, node {leader}"),

@@ -4,7 +4,7 @@
 
 pub(super) mod demands;
 pub(super) mod judge;
-pub(super) mod orders;
+pub(super) mod admin_requests;
 pub(super) mod outages;
 pub(super) mod renewals;
 pub(super) mod reports;

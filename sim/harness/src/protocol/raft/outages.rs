@@ -2,7 +2,7 @@
 //!
 //! Plain Raft promises that only if the other nodes are silent: down, paused or cut off. With pre-vote and check-quorum it also holds
 //! beside nodes with partial links. The judge looks twice in each election timeout.
-//! Not here: the stricter demand on our own engine (`systems::squall::liveness`).
+//! Not here: the stricter demand on our own engine (`systems::engine::liveness`).
 
 use squall_checkers::violation::{Property, Violation};
 use squall_core::fault_model::Excuse;

@@ -6,7 +6,7 @@
 
 use squall_raft::types::NodeId;
 
-use super::orders;
+use super::admin_requests;
 use crate::protocol::system::OwnProtocol;
 use crate::run::context::Context;
 use crate::run::faults::actions::Order;
@@ -20,7 +20,7 @@ const ALARM: u8 = FIRST_ALARM;
 const LOOK_EVERY_NS: u64 = 10_000_000;
 
 /// The time after which the operator repeats an order.
-const PATIENCE_NS: u64 = 500_000_000;
+const TIMEOUT_NS: u64 = 500_000_000;
 
 /// The operator's present job. There is one at a time.
 #[derive(Clone, Copy)]
@@ -42,7 +42,7 @@ pub(crate) fn begin(cx: &mut Context<'_, OwnProtocol>, node: u64, fault: u32) {
 }
 
 /// Takes the next step, and sets the alarm for the one after it.
-pub(crate) fn go_on(protocol: &mut OwnProtocol, cx: &mut Context<'_, OwnProtocol>) {
+pub(crate) fn proceed(protocol: &mut OwnProtocol, cx: &mut Context<'_, OwnProtocol>) {
     let Some(mut job) = cx.judge.renewal.take().filter(|_| cx.is_in_safety_phase()) else { return };
     if let Some(leader) = cx.judge.sight.cluster.leader() {
         let (raft, node) = (&cx.judge.raft, job.node);
@@ -59,8 +59,12 @@ pub(crate) fn go_on(protocol: &mut OwnProtocol, cx: &mut Context<'_, OwnProtocol
         }
         if cx.now_ns() >= job.order_at_ns && (job.is_empty || members.has(node)) {
             let (voters, without) = if job.is_empty { (vec![node], Vec::new()) } else { (Vec::new(), vec![node]) };
-            orders::give(protocol, cx, (job.fault, Some(leader), &Order::Change { voters, learners: Vec::new(), without }));
-            job.order_at_ns = cx.now_ns() + PATIENCE_NS;
+            admin_requests::give(
+                protocol,
+                cx,
+                (job.fault, Some(leader), &Order::Change { voters, learners: Vec::new(), without }),
+            );
+            job.order_at_ns = cx.now_ns() + TIMEOUT_NS;
         }
     }
     cx.judge.renewal = Some(job);

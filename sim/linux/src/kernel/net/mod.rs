@@ -126,7 +126,7 @@ impl Network {
         let listens = |socket: &Socket| segment.kind == Kind::Connect && socket.backlog.is_some() && socket.has(segment.to);
         let (number, listener) = self.sockets.iter().find(|(_, socket)| listens(socket))?;
         let (connection, options) = ([segment.connection[0], self.draws.u64() | 1], listener.options.clone());
-        let tcp = Some(Tcp::new([segment.to, segment.from], connection, options.patience(), now_ns));
+        let tcp = Some(Tcp::new([segment.to, segment.from], connection, options.timeouts(), now_ns));
         let (family, local, listener) = (listener.family, Some(segment.to), Some(*number));
         Some(self.add(Socket { family, local, options, tcp, listener, is_connected: true, ..Socket::default() }))
     }
@@ -166,7 +166,7 @@ impl Network {
             SocketAddrV4::new(if self.is_own(*remote.ip()) { *remote.ip() } else { self.address }, self.bound(number)?.port());
         let (connection, socket) = ([self.draws.u64(), 0], self.socket(number));
         socket.local = Some(local);
-        socket.tcp = (!socket.is_udp).then(|| Tcp::new([local, remote], connection, socket.options.patience(), now_ns));
+        socket.tcp = (!socket.is_udp).then(|| Tcp::new([local, remote], connection, socket.options.timeouts(), now_ns));
         self.with_tcp(number, now_ns, &mut |tcp, out| out.push(tcp.signal(Kind::Connect)));
         Ok(())
     }

@@ -6,7 +6,7 @@ use nix::errno::Errno;
 use nix::libc::*;
 
 use super::Socket;
-use super::tcp::{BUFFER_BYTES, Patience};
+use super::tcp::{BUFFER_BYTES, Timeouts};
 use crate::kernel::{Answer, Kernel, MS, NEVER, SECOND, require};
 use crate::tracer::words;
 
@@ -48,12 +48,12 @@ impl Options {
         (1..1 << 32).contains(&self.get((SOL_SOCKET, SO_LINGER)))
     }
 
-    pub fn patience(&self) -> Patience {
+    pub fn timeouts(&self) -> Timeouts {
         let [idle, interval, count, limit] =
             [TCP_KEEPIDLE, TCP_KEEPINTVL, TCP_KEEPCNT, TCP_USER_TIMEOUT].map(|it| self.get((IPPROTO_TCP, it)));
         let probe_ns = if self.get((SOL_SOCKET, SO_KEEPALIVE)) == 0 { NEVER } else { idle * SECOND };
         let silence_ns = probe_ns.saturating_add((interval * count).saturating_mul(SECOND));
-        Patience { probe_ns, silence_ns, unanswered_ns: if limit == 0 { 127 * SECOND } else { limit * MS } }
+        Timeouts { probe_ns, silence_ns, unanswered_ns: if limit == 0 { 127 * SECOND } else { limit * MS } }
     }
 }
 
@@ -76,7 +76,7 @@ impl Kernel {
         };
         if let Some(Socket { options, tcp, .. }) = socket.map(|socket| self.network.socket(socket)) {
             options.0.insert(key, value);
-            tcp.iter_mut().for_each(|tcp| tcp.patience = options.patience());
+            tcp.iter_mut().for_each(|tcp| tcp.timeouts = options.timeouts());
         }
         Ok(0)
     }

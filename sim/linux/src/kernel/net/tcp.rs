@@ -34,7 +34,7 @@ pub(super) enum State {
 
 /// The times after which an end doubts the other one.
 #[derive(Clone, Copy)]
-pub(super) struct Patience {
+pub(super) struct Timeouts {
     /// The silence before a keepalive, and before the connection breaks.
     pub probe_ns: u64,
     pub silence_ns: u64,
@@ -51,7 +51,7 @@ pub(super) struct Tcp {
     /// The error that the next call reports.
     pub error: Option<Errno>,
     pub edges: Edges,
-    pub patience: Patience,
+    pub timeouts: Timeouts,
     /// The written bytes from the place `acknowledged` on.
     pub unacknowledged: BytesMut,
     acknowledged: u64,
@@ -75,7 +75,7 @@ pub(super) struct Tcp {
 
 impl Tcp {
     /// A new end. It dials if the connection has no second number.
-    pub fn new([local, remote]: [SocketAddrV4; 2], connection: [u64; 2], patience: Patience, now_ns: u64) -> Self {
+    pub fn new([local, remote]: [SocketAddrV4; 2], connection: [u64; 2], timeouts: Timeouts, now_ns: u64) -> Self {
         Self {
             state: if connection[1] == 0 { State::Dialing } else { State::Accepting },
             local,
@@ -83,7 +83,7 @@ impl Tcp {
             connection,
             error: None,
             edges: Edges::default(),
-            patience,
+            timeouts,
             unacknowledged: BytesMut::new(),
             acknowledged: 0,
             sent: 0,
@@ -208,7 +208,7 @@ impl Tcp {
     pub fn deadline_ns(&self) -> u64 {
         match self.repeat_ns {
             _ if self.is_over() => NEVER,
-            NEVER => self.ack_ns.min(self.heard_ns.saturating_add(self.patience.probe_ns)),
+            NEVER => self.ack_ns.min(self.heard_ns.saturating_add(self.timeouts.probe_ns)),
             repeat_ns => self.ack_ns.min(repeat_ns),
         }
     }
@@ -219,7 +219,7 @@ impl Tcp {
             return self.flush(now_ns, out);
         }
         let is_idle = self.state == State::Open && self.sent == self.acknowledged;
-        if now_ns - self.waits_since_ns >= if is_idle { self.patience.silence_ns } else { self.patience.unanswered_ns } {
+        if now_ns - self.waits_since_ns >= if is_idle { self.timeouts.silence_ns } else { self.timeouts.unanswered_ns } {
             return self.break_with(Errno::ETIMEDOUT);
         }
         self.repetitions += 1;
