@@ -112,7 +112,7 @@ mutants! {
     RefusedTooLate,
     /// Unique values: the blame does not ask whether what was refused had a place before.
     BlameForgetsRefused,
-    /// Unique values: a block moves behind blocks that it must precede, to make way.
+    /// Unique values: a block moves after blocks that it must precede, to make way.
     BlocksMoveBack,
     /// Unique values: a block moves ahead of blocks that must precede it, to make way.
     BlocksMoveAhead,

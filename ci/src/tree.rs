@@ -68,7 +68,7 @@ impl File {
     }
 }
 
-/// True if the path lies in the sources of one of the simulator's crates.
+/// True if the path is in the sources of one of the simulator's crates.
 #[must_use]
 pub fn is_in_simulator(path: &str) -> bool {
     matches!(path.split('/').collect::<Vec<_>>()[..], ["sim", "src", ..] | ["sim", _, "src", ..])
@@ -156,7 +156,8 @@ impl Ignored {
     ///
     /// A pattern of another form. Guessing its meaning could hide files from every rule.
     pub fn parse(text: &str) -> io::Result<Self> {
-        // Released programs and scenarios stay as they were written, and other packages have the manifests of users, so no rule applies.
+        // Released programs and scenarios stay as they were written, and other packages have the manifests of users, so no rule
+        // applies.
         let of_users = [
             "ci/released/counter",
             "ci/released/examples",

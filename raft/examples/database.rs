@@ -4,8 +4,8 @@
 //! cargo run --release -p squall-raft --features server --example database
 //! ```
 //!
-//! The node writes some keys, ends, and starts again. It then goes on from the state that the database has kept, and applies only
-//! the commands behind it. A command is `key=value`, and a query is a key.
+//! The node writes some keys, ends, and starts again. It then continues from the state that the database has kept, and applies only
+//! the commands after it. A command is `key=value`, and a query is a key.
 
 use std::error::Error;
 use std::fs;
@@ -31,7 +31,7 @@ const FRESH: &str = "fresh";
 /// The pairs in one part of a snapshot.
 const PART_PAIRS: usize = 1_000;
 
-/// A handle to the database. A database that cannot write must not go on, so every error is a panic, which halts the node.
+/// A handle to the database. A database that cannot write must not continue, so every error is a panic, which halts the node.
 #[derive(Clone)]
 struct Store {
     folder: PathBuf,

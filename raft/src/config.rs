@@ -44,8 +44,8 @@ pub struct Config {
     /// would keep them. No member may go back to that release afterwards.
     pub session_expiry_ns: u64,
     /// The most by which this machine's clock may be faster or slower than true time, in millionths. Only
-    /// [`Request::LeaseQuery`](crate::node::request::Request::LeaseQuery) relies on it, at all members. Default 10,000, which is 1 %: clocks
-    /// that are being corrected differ by at most a twentieth of it.
+    /// [`Request::LeaseQuery`](crate::node::request::Request::LeaseQuery) relies on it, at all members. Default 10,000, which is 1 %:
+    /// clocks that are being corrected differ by at most a twentieth of it.
     ///
     /// No value covers a clock that stops, as that of a paused or migrating virtual machine may. Do not use leases there.
     pub clock_drift_ppm: u32,

@@ -15,13 +15,13 @@ use std::fmt;
 macro_rules! with_limits {
     ($make:ident) => {
         $make! {
-            /// Appends under way to one follower. Default 256.
+            /// Appends in flight to one follower. Default 256.
             inflight_appends_max: u32 = 256, 1 to 1 << 20, off 1 << 20;
             InflightAppends: "A follower is sent nothing more until it has acknowledged an append.",
 
-            /// Payload bytes under way to one follower, at which no further append leaves, so that they
-            /// are exceeded by one append at most. Default 16 MiB: a round trip of 10 ms at 10 Gbit/s,
-            /// and far less than 256 appends of full size would keep in memory for a follower that hangs.
+            /// Payload bytes in flight to one follower, at which no further append leaves, so that they are exceeded by one append at
+            /// most. Default 16 MiB: a round trip of 10 ms at 10 Gbit/s, and far less than 256 appends of full size would keep in
+            /// memory for a follower that hangs.
             inflight_bytes_max: u64 = 16 << 20, 1 to 1 << 30, off 1 << 30;
             InflightBytes: "The same for bytes.",
 

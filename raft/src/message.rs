@@ -449,8 +449,8 @@ messages! {
         last: LogId,
         /// The offset of the part that it wants next.
         offset: u64,
-        /// True if the follower had the whole file and could not read it. The leader must make another one. Without a snapshot
-        /// under way: the follower cannot apply `last`, because the entry is damaged on its disk.
+        /// True if the follower had the whole file and could not read it. The leader must make another one. Without a snapshot in
+        /// flight: the follower cannot apply `last`, because the entry is damaged on its disk.
         damaged: bool,
     } = "snapshot-ack" since term 1 {
         carries: Carried::Nothing,
@@ -468,7 +468,7 @@ messages! {
     SnapshotRoom {
         /// The last entry that the snapshot covers.
         last: LogId,
-        /// The most bytes that may be under way. A single part may be longer.
+        /// The most bytes that may be in flight. A single part may be longer.
         bytes: u64,
     } = "snapshot-room" since term 1 {
         carries: Carried::Nothing,
@@ -519,7 +519,7 @@ messages! {
         hashed(sink): tagged_pair(sink, 6, tail.0, matched.0),
     }
 
-    /// The leader tells the receiver to campaign at once, because it hands its leadership over.
+    /// The leader tells the receiver to campaign at once, because it transfers leadership.
     TakeOver {
     } = "take-over" since term 1 {
         carries: Carried::Nothing,
@@ -605,7 +605,7 @@ messages! {
         first: LogId,
         /// True if the sender's log does not have that entry, and did not purge it either.
         lacks: bool,
-        /// The entry and those behind it. Empty if the sender cannot help.
+        /// The entry and those after it. Empty if the sender cannot help.
         entries: Entries,
     } = "entries" since term 1 {
         carries: Carried::Entries(entries),

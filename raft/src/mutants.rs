@@ -1,7 +1,8 @@
 //! Mutants: deliberate bugs, mostly of real systems, to measure how well the simulator and the checkers find bugs.
 //!
-//! Compiled only with the feature `mutants`. At most one is active in a node. It is chosen at run time, so one build
-//! serves for all of them. Records, flags and the catalogue (`sim/docs/mutants.md`) call a mutant by its id. The code calls it by its name, in the macro `mutant!`.
+//! Compiled only with the feature `mutants`. At most one is active in a node. It is chosen at run time, so one build serves for all of
+//! them. Records, flags and the catalogue (`sim/docs/mutants.md`) call a mutant by its id. The code calls it by its name, in the macro
+//! `mutant!`.
 
 #[expect(deprecated, reason = "it stays for those who use it")]
 pub use crate::deprecated::Bug;

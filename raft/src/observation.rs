@@ -355,7 +355,7 @@ observations! {
         hashed(sink): tagged_pair(sink, 22, last.term.0, last.index.0),
     }
 
-    /// A snapshot could not be written, sent or read. The node goes on without it.
+    /// A snapshot could not be written, sent or read. The node continues without it.
     SnapshotDropped {
         /// The last entry that it covers.
         last: LogId,
@@ -393,9 +393,9 @@ observations! {
         hashed(sink): tagged_pair_with(sink, 25, last.term.0, last.index.0, hash),
     }
 
-    /// An entry can be relied on again, because no entry before it is damaged any more: a snapshot has replaced them, or other
-    /// members had their payloads. It is reported for the snapshot's last entry or the first mended one, and for each one behind it.
-    /// If a truncation removes the last damage, it is reported for the new end of the log.
+    /// An entry can be relied on again, because no entry before it is damaged any more: a snapshot has replaced them, or other members
+    /// had their payloads. It is reported for the snapshot's last entry or the first repaired one, and for each one after it. If a
+    /// truncation removes the last damage, it is reported for the new end of the log.
     Repaired {
         /// The entry.
         id: LogId,

@@ -104,7 +104,7 @@ pub enum Effect<P: Process> {
     },
     /// Tell observers. Has no effect on the system.
     Observe(P::Observation),
-    /// The process cannot go on (its disk failed): stop it. Nothing after this is carried out.
+    /// The process cannot continue (its disk failed): stop it. Nothing after this is carried out.
     Halt {
         /// The reason, for people to read.
         reason: &'static str,
@@ -195,7 +195,7 @@ impl fmt::Display for FileName {
     }
 }
 
-/// A disk operation as a value. All files lie in one folder.
+/// A disk operation as a value. All files are stored in one folder.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiskOp {
     /// Make an empty file; it must not exist. Durable only after [`DiskOp::SyncDir`].

@@ -1,6 +1,7 @@
 //! How a member is: its role, its log, and the other members as it sees them.
 //!
-//! Not here: how a node and a server fill it in (`node/status.rs`, `server/requests/status.rs`), and its bytes (`server/wire/status.rs`).
+//! Not here: how a node and a server fill it in (`node/status.rs`, `server/requests/status.rs`), and its bytes
+//! (`server/wire/status.rs`).
 
 use std::fmt;
 use std::time::Duration;
@@ -51,7 +52,7 @@ pub struct Status {
     pub version: Option<u32>,
     /// The highest version of commands and snapshots that it writes. It rises when all members can read a higher one.
     pub cluster_version: Option<u32>,
-    /// A number that tells apart clusters that were founded under the same id, if the cluster has one.
+    /// A number that tells apart clusters that were bootstrapped under the same id, if the cluster has one.
     pub origin: Option<u64>,
     /// A random number of this start of a handle. Copies of one folder differ in it.
     pub start: Option<u64>,
@@ -189,7 +190,7 @@ pub enum Breaker {
     Closed,
     /// The member could not be reached several times, so messages for it are dropped.
     Open,
-    /// One attempt to reach it is under way.
+    /// One attempt to reach it is in flight.
     HalfOpen,
 }
 

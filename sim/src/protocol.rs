@@ -54,8 +54,7 @@ use squall_harness::protocol::{Requests, Rules, Workload, guarded};
 use crate::Draw;
 use crate::harness::Target;
 
-/// Runs the tests of a protocol, or the command behind the argument `squall`. It must be the `main` of a target with
-/// `harness = false`.
+/// Runs the tests of a protocol, or the command after the argument `squall`. It must be the `main` of a target with `harness = false`.
 ///
 /// Each file in the folder `scenarios/` is a test, and so are the `bundled` scenarios and the records in `seeds/`. Records know
 /// the protocol by its `name`.
@@ -178,7 +177,7 @@ impl<P: Protocol, Q: Clone + Debug + Serialize + DeserializeOwned + 'static, A: 
     }
 
     /// Adds a rule that must come to hold after the faults have ended and the clients have stopped. It gets the healthy and linked
-    /// nodes, each behind its id, and all calls. An `Err` says what is still wrong.
+    /// nodes, each after its id, and all calls. An `Err` says what is still wrong.
     pub fn eventually(
         mut self,
         name: &str,
@@ -188,7 +187,7 @@ impl<P: Protocol, Q: Clone + Debug + Serialize + DeserializeOwned + 'static, A: 
         self
     }
 
-    /// Runs the tests, or the command behind the argument `squall`. It must be the `main` of a target with `harness = false`.
+    /// Runs the tests, or the command after the argument `squall`. It must be the `main` of a target with `harness = false`.
     #[must_use]
     #[track_caller]
     pub fn main(self) -> ExitCode {

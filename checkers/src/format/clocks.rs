@@ -9,7 +9,7 @@ use super::Order;
 use super::error::Wrong;
 use crate::lookup::Lookup;
 
-/// The maximum by which an event's time may lie before that of another process, in nanoseconds.
+/// The maximum by which an event's time may be before that of another process, in nanoseconds.
 const SWAPPED_MAX_NS: i128 = 1_000_000_000;
 
 /// The latest time of all, and of each process.

@@ -51,7 +51,7 @@ pub(super) fn read(operations: &mut dyn Operations, text: &str, options: &ReadOp
     let mut look = Look::of(text);
     let invocations = Lines::new(text, look).filter_map(move |(_, line)| look.find(&line)?.invocation());
     let mut runs = Runs::new(operations, Format::JepsenLog, options, expected, Box::new(invocations));
-    // True behind an operation that ends with its value.
+    // True after an operation that ends with its value.
     let mut follows_value = false;
     let mut lines = Lines::new(text, look);
     let mut last = (1, Cow::Borrowed(""));
@@ -116,7 +116,7 @@ impl<'a> Lines<'a> {
         for (added, next) in (1..).zip(self.rest.clone().take(PARTS_MAX).take_while(is_part)) {
             joined.extend([between, next]);
             match self.look.find(&joined).map(|found| found.said()) {
-                // Behind a value that was read, free text would rather be another line of the log.
+                // After a value that was read, free text would rather be another line of the log.
                 Some(Ok(said)) => {
                     return (said.error.is_empty() || said.returned != Some(Returned::Ok)).then_some((joined, added));
                 }
@@ -197,7 +197,7 @@ struct LogLine<'a> {
     rest: &'a str,
 }
 
-/// Returns the offset behind the name of one of Jepsen's loggers.
+/// Returns the offset after the name of one of Jepsen's loggers.
 fn logger_end(line: &str) -> Option<usize> {
     LOGGERS.iter().find_map(|logger| Some(line.find(logger)? + logger.len()))
 }

@@ -181,7 +181,7 @@ impl<'m> Maps<'m> {
             let process = self.field(map, "process")?;
             let is_known = std::mem::replace(self.processes.or_insert(process.describe(), false), true);
             if matches!(process, Value::Int(_)) {
-                // After a timeout, a client goes on under another number.
+                // After a timeout, a client continues under another number.
                 self.share_indexes |= !is_known && index > 0 && !self.has_timed_out;
                 self.has_timed_out |= map.get("type").and_then(Value::name).and_then(events::kind) == Some(Some(Returned::Info));
             }

@@ -91,7 +91,7 @@ impl dyn Operations + '_ {
         Ok(())
     }
 
-    /// Adds the lines that were skipped behind the last run to that run.
+    /// Adds the lines that were skipped after the last run to that run.
     pub fn skip_after(&mut self, skipped: usize, suspect_lines: &[usize]) {
         if let Some(last) = self.besides().last_mut() {
             last.skipped += skipped;

@@ -135,7 +135,7 @@ impl<'p, const W: usize> Depth<'p, W> {
         self.states.step(&mut *self.machine, from, (self.numbers[operation as usize], operation), u64::MAX)
     }
 
-    /// Goes on from a place until there is a choice; `true` if that is the end of the history.
+    /// Continues from a place until there is a choice; `true` if that is the end of the history.
     fn arrive(&mut self, mut place: Branch<W>) -> bool {
         let before = self.choices.last().map_or(self.start, |choice| choice.place.at);
         loop {

@@ -31,7 +31,7 @@ impl Mirror {
         }
     }
 
-    /// If no cut is under way, the whole promised log is certain.
+    /// If no cut is in flight, the whole promised log is certain.
     #[inline]
     pub(super) fn settle(&mut self) {
         if self.promised.pending_cuts == 0 {
@@ -147,8 +147,8 @@ impl Mirror {
         )
     }
 
-    /// Judges a recovery: the node must have everything that its disk had promised, except for cuts under way. Entries
-    /// that contradict committed ones may have given way to those: a leader's snapshot can be durable before the node reports it.
+    /// Judges a recovery: the node must have everything that its disk had promised, except for cuts in flight. Entries that contradict
+    /// committed ones may have given way to those: a leader's snapshot can be durable before the node reports it.
     pub(super) fn judge_recovery(&self, term: u64, vote: Option<u64>, recovered: &Recovered, committed: &Committed) -> Verdict {
         if !self.seen {
             return Ok(());

@@ -233,7 +233,7 @@ pub(super) struct Promised {
     pub(super) recovered: Option<OnDisk>,
     /// The number of cuts of this boot that are not durable yet.
     pub(super) pending_cuts: u64,
-    /// The last certain index. A crash may complete any of the cuts under way, so entries after it are uncertain.
+    /// The last certain index. A crash may complete any of the cuts in flight, so entries after it are uncertain.
     pub(super) certain_to: Option<u64>,
     /// The promised log before a recovery overwrote part of it. The next start must have all of it.
     pub(super) taken_away: Option<Log>,

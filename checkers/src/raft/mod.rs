@@ -54,8 +54,8 @@ use crate::violation::{Evidence, Verdict, Violation};
 /// assert_eq!(violation.evidence[0].event, 1);
 /// ```
 ///
-/// After a violation the checker can go on, but later violations may follow from the first one. Clones are cheap, however
-/// long the logs are.
+/// After a violation the checker can continue, but later violations may follow from the first one. Clones are cheap, however long the
+/// logs are.
 #[derive(Clone, Debug)]
 pub struct RaftChecker {
     /// Sorted by id.

@@ -116,8 +116,8 @@ pub enum Observation {
         /// Hash of the new log.
         hash: u64,
     },
-    /// A snapshot replaced a damaged entry before this one, or this one. It is observed for the snapshot's last entry and
-    /// for each one behind it. From then on, a log that started damaged is judged again.
+    /// A snapshot replaced a damaged entry before this one, or this one. It is observed for the snapshot's last entry and for each one
+    /// after it. From then on, a log that started damaged is judged again.
     Repaired {
         /// The node.
         node: u64,

@@ -100,7 +100,7 @@ fn history_txt_is_the_log_without_its_prefix() {
     }
 }
 
-/// Jepsen prints errors without quotes, behind the value of any operation.
+/// Jepsen prints errors without quotes, after the value of any operation.
 #[test]
 fn errors_are_free_text() {
     let file = |front: &str, write: &str, read: &str| {

@@ -1,7 +1,7 @@
 //! Small histories among so many pending operations that a set needs several words.
 //!
-//! The additional operations are compare-and-sets with an unknown outcome that expect a value that was never written. So they
-//! do not change the verdict. They are invoked first, so that the real operations get the slots behind them.
+//! The additional operations are compare-and-sets with an unknown outcome that expect a value that was never written. So they do not
+//! change the verdict. They are invoked first, so that the real operations get the slots after them.
 
 use super::generate::{KEYS, Random, bytes, small};
 use super::{KvTwin, Op};

@@ -67,7 +67,7 @@ fn recovered_entries_are_acknowledged_before_a_sync() {
     let ack = Observation::AckSent { node: 2, term: 1, index: 4 };
     let message = "node 2 acknowledged index 4 in term 1, but its disk has promised its log up to index 2 only";
     story.clone().breaks(ack, AcknowledgedDurable, message, &[durable, fourth]);
-    // Any later sync covers the recovered entries, because they lie before it.
+    // Any later sync covers the recovered entries, because they are before it.
     story.ok(Observation::DurableVote { node: 2, term: 1, vote: None });
     story.ok(ack);
 }
@@ -180,7 +180,7 @@ fn a_cut_that_is_durable_makes_what_follows_certain() {
     let lost = story.started(2, 0, None, 2);
     let message = "node 2 recovered a log up to index 2, its disk had promised it up to index 3 of term 2";
     story.clone().breaks(lost, AcknowledgedDurable, message, &[durable]);
-    // The old tail reappears behind the cut.
+    // The old tail reappears after the cut.
     let resurrected = Observation::Started { node: 2, boot: 2, term: 0, vote: None, last_index: 3, last_hash: old };
     let message = format!(
         "node 2 recovered a log up to index 3, which has hash {old:016x} at index 3, and its disk had promised hash {new:016x}"

@@ -39,7 +39,7 @@ pub async fn measure(place: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Half of the watchers have a key, and the others a prefix. The written keys lie between theirs.
+/// Half of the watchers have a key, and the others a prefix. The written keys are between theirs.
 async fn watch(store: &Store) -> Result<JoinSet<()>> {
     let from = store.usage().await?.revision.next();
     let keys = (0..WATCHERS / 2).flat_map(|number| [format!("{number}/key").into(), Keys::prefix(format!("{number}/prefix/"))]);

@@ -44,7 +44,7 @@ fn free_addresses(count: usize) -> Result<Vec<String>> {
 
 #[tokio::main]
 async fn main() -> Result<()> {
-    // The temporary folder may lie in memory, where a sync costs nothing.
+    // The temporary folder may be in memory, where a sync costs nothing.
     let place = std::env::current_exe()?.with_file_name("beside-etcd");
     let arguments = Vec::from_iter(std::env::args().skip(1));
     let arguments = Vec::from_iter(arguments.iter().map(String::as_str));

@@ -1,7 +1,7 @@
 //! Reads the folder that `ci/mutants` fills, from the root of the repository.
 //!
-//! `score storm FOLDER` and `score tests FOLDER` print the mutants that are left for this judge. `score table FOLDER` prints the score.
-//! Exit codes: 0 printed, 1 the storm noticed no mutant, 2 a file cannot be read.
+//! `score storm FOLDER` and `score tests FOLDER` print the mutants that are left for this judge. `score table FOLDER` prints the
+//! score. Exit codes: 0 printed, 1 the storm noticed no mutant, 2 a file cannot be read.
 
 use std::path::Path;
 use std::process::ExitCode;

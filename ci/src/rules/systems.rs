@@ -1,4 +1,5 @@
-//! The simulator knows the nodes of our engine only as bare nodes, as handles, and below an application. Everything else there works for any system.
+//! The simulator knows the nodes of our engine only as bare nodes, as handles, and below an application. Everything else there works
+//! for any system.
 //!
 //! Not here: the directions between crates ([`super::directions`]).
 
@@ -55,7 +56,7 @@ pub fn knows_no_engine(file: &File) -> Vec<Finding> {
     tokens.iter().enumerate().filter(knows).map(finding).collect()
 }
 
-/// Returns whether a path that begins with a crate and a module goes on with shared names only.
+/// Returns whether a path that begins with a crate and a module continues with shared names only.
 fn are_shared(path: &[Token]) -> bool {
     let rest = path.get(6..).unwrap_or_default();
     let is_list = rest.first().is_some_and(|token| token.text == "{");

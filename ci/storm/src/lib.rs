@@ -58,7 +58,8 @@ fn no_run_fails() -> Result<(), String> {
 
 /// Runs until one fails or the CPU time is spent. Tells each run that ended well.
 ///
-/// The first turn of a scenario in the world lasts until it has reached its marks. A part of the engine that does nothing breaks no rule.
+/// The first turn of a scenario in the world lasts until it has reached its marks. A part of the engine that does nothing breaks no
+/// rule.
 fn storm(arenas: Arenas, base: u64, cpu_max_ns: u64, ended: &Sender<()>) -> Result<(), String> {
     let turns = Turns::bundled(base);
     let mut sought: BTreeMap<String, Vec<Mark>> = BTreeMap::new();

@@ -85,7 +85,7 @@ fn assert_too_new(result: Result<impl Debug, new::Failure>) {
 #[tokio::main(worker_threads = 2)]
 async fn main() -> Outcome {
     let folder = std::env::args().nth(1).ok_or("expected a folder; ci/upgrade/run gives one")?;
-    // These ports lie below those that the system gives out, so no connection takes one while its member is down.
+    // These ports are below those that the system gives out, so no connection takes one while its member is down.
     let ports = (0..1_000).map(|port| format!("127.0.0.1:{}", 29_000 + std::process::id() % 100 * 10 + port));
     let site = &Site { folder: Path::new(&folder), list: ports.filter(|at| TcpListener::bind(at).is_ok()).take(3).collect() };
 

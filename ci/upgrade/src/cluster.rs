@@ -87,7 +87,7 @@ pub struct Cluster<'a> {
 impl<'a> Cluster<'a> {
     pub fn start(programs: [&'a Path; 2], folder: &'a Path, bootstrapper: Release) -> Outcome<Self> {
         std::fs::create_dir_all(folder)?;
-        // These ports lie below those that the system gives out, so no connection takes one while its member is down.
+        // These ports are below those that the system gives out, so no connection takes one while its member is down.
         let ports = (0..1_000).map(|port| format!("127.0.0.1:{}", 30_000 + std::process::id() % 100 * 10 + port));
         let addresses = NODES.into_iter().zip(ports.filter(|address| TcpListener::bind(address).is_ok())).collect();
         let mut cluster =

@@ -58,7 +58,7 @@ async fn test(programs: [&Path; 2], folder: &Path) -> Outcome<()> {
     Ok(())
 }
 
-/// Founds a cluster, and in each round restarts one member after the other with a release.
+/// Bootstraps a cluster, and in each round restarts one member after the other with a release.
 async fn roll(programs: [&Path; 2], folder: &Path, bootstrapper: Release, rounds: &[(Release, Stop)]) -> Outcome<()> {
     println!("the {bootstrapper} release founds a cluster");
     let mut cluster = Cluster::start(programs, folder, bootstrapper)?;

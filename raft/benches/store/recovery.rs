@@ -4,7 +4,7 @@
 //! - A recovery checks every byte and ends with the newest entries in memory, as many as the cache holds.
 //! - A dry run checks the same bytes but only counts entries. It shows how much of a recovery is checking.
 //!
-//! Contenders take turns, and figures are medians. Contenders for the same kind of log share one folder, because two logs lie
+//! Contenders take turns, and figures are medians. Contenders for the same kind of log share one folder, because two logs are stored
 //! in the page cache differently.
 
 use std::fs::{self, File};

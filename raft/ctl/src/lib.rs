@@ -24,7 +24,7 @@ pub mod shell;
 pub mod shown;
 pub mod wal;
 
-/// The reason why a command cannot go on, as a message for people. Names in it are escaped by [`shown`].
+/// The reason why a command cannot continue, as a message for people. Names in it are escaped by [`shown`].
 #[derive(Debug)]
 pub struct Refused(pub String);
 

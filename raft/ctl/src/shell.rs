@@ -53,7 +53,7 @@ fn escaped(path: &[u8]) -> String {
     out
 }
 
-/// Writes three digits in any case, so that a digit behind them is not read as a part of the number.
+/// Writes three digits in any case, so that a digit after them is not read as a part of the number.
 fn octal(out: &mut String, byte: u8) {
     // Writing into a string cannot fail.
     let _ = write!(out, r"\{byte:03o}");

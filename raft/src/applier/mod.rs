@@ -60,9 +60,9 @@ pub trait StateMachine: Clone {
     /// A digest of the whole state, kept up incrementally: it is asked for after every entry.
     fn digest(&self) -> u64;
 
-    /// Returns whether every command takes far less than a millisecond. A server then applies commands in the step that commits
-    /// them, which saves two switches of threads for each batch. The default is false: commands may take seconds, and a thread
-    /// applies them while the node goes on.
+    /// Returns whether every command takes far less than a millisecond. A server then applies commands in the step that commits them,
+    /// which saves two switches of threads for each batch. The default is false: commands may take seconds, and a thread applies them
+    /// while the node continues.
     fn is_quick(&self) -> bool {
         false
     }
@@ -80,7 +80,7 @@ pub trait StateMachine: Clone {
     /// Adds a part of a snapshot to the state machine. All parts come in their order, to a [fresh](Self::fresh) state machine.
     ///
     /// # Errors
-    /// If the part cannot be read. The node then drops the snapshot and goes on as before.
+    /// If the part cannot be read. The node then drops the snapshot and continues as before.
     fn restore(&mut self, part: &[u8]) -> Result<(), RestoreError> {
         let _ = part;
         Err(RestoreError::new("this state machine has no snapshots"))

@@ -148,7 +148,7 @@ impl<S: StateMachine> Saving<S> {
         self.applier.applied = self.applier.applied.next();
     }
 
-    /// The next part; `None` behind the last one.
+    /// The next part; `None` after the last one.
     pub fn next_part(&mut self) -> Option<Vec<u8>> {
         self.next_pieces().map(|(mut first, rest)| {
             first.extend_from_slice(&rest);

@@ -49,7 +49,7 @@ impl Core {
         self.log.term_at(replicated) == Some(self.hard.term)
     }
 
-    /// Total length of the payloads behind the commit index. It takes time for each of them.
+    /// Total length of the payloads after the commit index. It takes time for each of them.
     pub(crate) fn uncommitted_bytes(&self) -> u64 {
         (self.commit.0 + 1..=self.log.last().index.0).map(|index| self.log.payload_bytes(LogIndex(index))).sum()
     }

@@ -53,7 +53,7 @@ impl Core {
         self.replicate(out);
     }
 
-    /// Returns whether a probe is under way, and has not yet taken longer than a working disk may.
+    /// Returns whether a probe is in flight, and has not yet taken longer than a working disk may.
     pub(super) fn is_probing(&self, now: LocalTime) -> bool {
         self.members.probe.is_some_and(|probe| probe.since.is_within_ns(self.config.timing.disk_stall_ns, now))
     }

@@ -5,8 +5,8 @@
 //! payloads again, and so does a node that has just started. They are read back from the store, as many at a time as the
 //! store has in one piece.
 //!
-//! Code that finds a payload missing requests it and goes on with other work. The core does not remember the request. When
-//! payloads arrive, all such code tries again, and requests the ones that are still missing.
+//! Code that finds a payload missing requests it and continues with other work. The core does not remember the request. When payloads
+//! arrive, all such code tries again, and requests the ones that are still missing.
 //! Not here: the payloads in memory ([`crate::log_view`]); applying entries, which makes requests of its own ([`crate::node`]).
 
 use super::role::Role;

@@ -8,9 +8,9 @@
 //!    | applies 1,204, answers the readers of question 7
 //! ```
 //!
-//! Readers that come while a question is under way share the next one. A question is repeated if it has no answer when the
-//! leader is heard again after a heartbeat interval. Each question has its own number, which begins with the number of the boot.
-//! So an answer never serves readers that came after the question.
+//! Readers that come while a question is in flight share the next one. A question is repeated if it has no answer when the leader is
+//! heard again after a heartbeat interval. Each question has its own number, which begins with the number of the boot. So an answer
+//! never serves readers that came after the question.
 //!
 //! Another leader may have other entries at the same index. So readers are refused when the leadership that they asked is over.
 //! Not here: the round ([`super::read`]); waiting until the index is applied ([`crate::node`]).

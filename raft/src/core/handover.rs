@@ -1,4 +1,4 @@
-//! Handing the leadership over (thesis, §3.10), so that a machine can be stopped without an election timeout.
+//! Leadership transfer (thesis, §3.10), so that a machine can be stopped without an election timeout.
 //!
 //! ```text
 //!  the leader                                        the member that takes over
@@ -15,8 +15,8 @@
 //! An order that arrives late is worth nothing, because the receiver has heard a newer heartbeat round. So the leader
 //! repeats it until it gives up.
 //!
-//! A leader that removes itself takes no commands behind that entry. So a quorum has its whole log when the entry is committed,
-//! and one of them takes over.
+//! A leader that removes itself takes no commands after that entry. So a quorum has its whole log when the entry is committed, and one
+//! of them takes over.
 //! Not here: the end of the first part (`readiness`), the election ([`super::election`]).
 
 use thiserror::Error;
@@ -66,7 +66,7 @@ pub enum HandoverError {
     /// No other voter, or not the chosen one, has answered for an election timeout.
     #[error("found no other voter that answers, expected one")]
     Silent,
-    /// Another handover is under way.
+    /// Another leadership transfer is in flight.
     #[error("found another leadership transfer in progress, expected its end")]
     UnderWay,
     /// The member did not take over in time. It may lack entries or not have applied them, or messages get lost.
@@ -137,7 +137,7 @@ impl Core {
         hands_over || self.is_witness() || self.members.since > self.commit && !self.membership().is_voter(self.config.me.node)
     }
 
-    /// Takes the next step of a handover, if this node leads.
+    /// Takes the next step of a leadership transfer, if this node leads.
     #[inline]
     pub(super) fn continue_transfer(&mut self, now: LocalTime, out: &mut impl Output) {
         if let Role::Leader(Leader { handover: Some(handover), .. }) = &self.role {
@@ -213,7 +213,8 @@ impl Core {
         }
     }
 
-    /// Lets a handover give way to the next request of an operator, if its successor has not caught up in an election timeout.
+    /// Lets a leadership transfer give way to the next request of an operator, if its successor has not caught up in an election
+    /// timeout.
     pub(super) fn end_long_wait(&mut self, now: LocalTime, out: &mut impl Output) {
         if let Role::Leader(Leader { handover: Some(handover), .. }) = &self.role
             && self.attempt.paused_at.is_none()
@@ -245,7 +246,7 @@ impl Core {
         }
     }
 
-    /// Goes on to wait for the successor, as a follower.
+    /// Proceeds to wait for the successor, as a follower.
     #[cold]
     pub(super) fn leave_to_successor(&mut self) {
         if let Role::Leader(leader) = &mut self.role {

@@ -1,4 +1,4 @@
-//! The appends under way to one follower: their number and their bytes.
+//! The appends in flight to one follower: their number and their bytes.
 //!
 //! Two limits apply, because many small appends fill a queue and a few large ones fill memory. The number of appends
 //! never exceeds its limit. The bytes may exceed theirs by one append at most, so that this limit never cuts an append
@@ -17,7 +17,7 @@ use crate::types::LogIndex;
 /// The window of a new stream, in payload bytes. It is about as large as the first window of TCP.
 const FIRST_WINDOW_BYTES: u64 = 16 << 10;
 
-/// The limits on the appends under way.
+/// The limits on the appends in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Room {
     /// The number of appends.
@@ -26,7 +26,7 @@ pub struct Room {
     pub bytes_max: u64,
 }
 
-/// The appends under way, oldest first. The queue keeps its space, so a steady stream allocates nothing.
+/// The appends in flight, oldest first. The queue keeps its space, so a steady stream allocates nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Inflight {
     appends: VecDeque<Sent>,
@@ -78,19 +78,19 @@ impl Inflight {
         self.is_congested = is_congested;
     }
 
-    /// The last index that is under way.
+    /// The last index that is in flight.
     #[must_use]
     pub fn last(&self) -> Option<LogIndex> {
         self.appends.back().map(|sent| sent.end)
     }
 
-    /// The number of appends under way.
+    /// The number of appends in flight.
     #[must_use]
     pub fn len(&self) -> usize {
         self.appends.len()
     }
 
-    /// True if no append is under way.
+    /// True if no append is in flight.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.appends.is_empty()
@@ -101,7 +101,7 @@ impl Inflight {
         self.appends.iter().map(|sent| sent.end)
     }
 
-    /// The payload bytes under way, by the running count and by the appends themselves.
+    /// The payload bytes in flight, by the running count and by the appends themselves.
     pub(super) fn bytes_counted_and_summed(&self) -> (u64, u64) {
         (self.bytes, self.appends.iter().map(|sent| sent.bytes).sum())
     }

@@ -57,7 +57,7 @@ pub enum Input {
         /// The change.
         change: Change,
     },
-    /// An operator's request to hand the leadership over.
+    /// An operator's request to transfer leadership.
     HandOver {
         /// Identifies the outcome.
         ticket: RequestId,
@@ -165,8 +165,8 @@ pub enum Effect {
         /// The index of the entry.
         covering: LogIndex,
     },
-    /// Write a part of the leader's snapshot. The driver answers with [`SnapshotInput::Written`], or behind the last part
-    /// with [`SnapshotInput::Restored`].
+    /// Write a part of the leader's snapshot. The driver answers with [`SnapshotInput::Written`], or after the last part with
+    /// [`SnapshotInput::Restored`].
     KeepPart {
         /// The envelope of the leader's message, for the answer.
         asked: Box<Envelope>,

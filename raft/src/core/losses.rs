@@ -1,4 +1,4 @@
-//! The limits on a node that has lost entries, or that must not found a cluster.
+//! The limits on a node that has lost entries, or that must not bootstrap a cluster.
 //!
 //! Raft relies on each voter to remember what it has acknowledged. A drive may lose its last batch nevertheless. As soon as the
 //! node learns of a committed entry that it lacks for such a reason, it votes as if it still had that entry, and it does not

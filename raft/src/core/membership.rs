@@ -1,4 +1,4 @@
-//! Changes of the members (thesis, chapter 4).
+//! Membership changes (thesis, chapter 4).
 //!
 //! A configuration is an entry of the log. A node acts by it from the moment when it appends the entry, and by the one before
 //! if the entry is removed again.
@@ -45,7 +45,7 @@ pub(super) struct Members {
     pub(super) since: LogIndex,
     /// Earlier configurations with their indexes, oldest first.
     pub(super) before: Vec<(LogIndex, Configuration)>,
-    /// False if a leader may have to go on with a change.
+    /// False if a leader may have to continue with a change.
     is_settled: bool,
     /// The index that new voters must reach, and the time at which it was the commit index.
     goal: (LogIndex, LocalTime),
@@ -142,7 +142,7 @@ impl Members {
         }
     }
 
-    /// Lets a new leader find out whether a change is under way.
+    /// Lets a new leader find out whether a change is in flight.
     pub(super) const fn look_again(&mut self) {
         (self.is_settled, self.probe) = (false, None);
     }
@@ -174,12 +174,12 @@ impl Members {
         self.current.is_voter(node) || later.any(|((_, members), _)| members.is_voter(node))
     }
 
-    /// Returns whether a configuration is kept that no entry behind `head` needs.
+    /// Returns whether a configuration is kept that no entry after `head` needs.
     pub(super) fn keeps_purged(&self, head: LogIndex) -> bool {
         !self.before.is_empty() && self.before.get(1).map_or(self.since, |(since, _)| *since) <= head
     }
 
-    /// Forgets the configurations that no entry behind `through` needs.
+    /// Forgets the configurations that no entry after `through` needs.
     pub(super) fn purge(&mut self, through: LogIndex) {
         let later = self.before.iter().skip(1).map(|(since, _)| *since).chain(once(self.since));
         let gone = later.take(self.before.len()).take_while(|next| *next <= through).count();
@@ -308,7 +308,7 @@ impl Core {
         self.commit >= leader.term_start
     }
 
-    /// Goes on with a change, if the step before is committed.
+    /// Continues with a change, if the step before is committed.
     #[inline]
     pub(super) fn continue_change(&mut self, now: LocalTime, out: &mut impl Output) {
         let may_continue = self.members.since <= self.commit;
@@ -320,7 +320,8 @@ impl Core {
 
     #[cold]
     fn change_on(&mut self, now: LocalTime, out: &mut impl Output) {
-        // The successor in a handover needs the whole log, so nothing is added to it. A leader that is removed goes nevertheless.
+        // The successor in a leadership transfer needs the whole log, so nothing is added to it. A leader that is removed goes
+        // nevertheless.
         let is_free =
             |leader: &Leader| leader.handover.is_none() && !self.is_witness() || !self.membership().is_voter(self.config.me.node);
         if !matches!(&self.role, Role::Leader(leader) if is_free(leader) && self.has_committed(leader)) {
@@ -364,7 +365,7 @@ impl Core {
         }
     }
 
-    /// Stops feeding removed members that have their last entry, or are not there. They hear that this entry is committed.
+    /// Stops replicating to removed members that have their last entry, or are not there. They hear that this entry is committed.
     fn dismiss_removed(&mut self, now: LocalTime, out: &mut impl Output) {
         let Role::Leader(leader) = &mut self.role else { return };
         let (members, since, round) = (&self.members.current, self.members.since, leader.round);
@@ -399,7 +400,7 @@ impl Core {
         }
     }
 
-    /// Hands over and steps down, because the leader's removal is committed.
+    /// Transfers leadership and steps down, because the leader's removal is committed.
     fn leave(&mut self, now: LocalTime, out: &mut impl Output) {
         // The others learn of the commit with this round.
         self.start_round(now, out);

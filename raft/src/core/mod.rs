@@ -1,9 +1,10 @@
 //! Consensus as one state machine: Raft with inputs and local time as arguments and effects as values.
 //!
-//! This file has the state, the dispatch on the input, and functions that every concern needs (terms, sending).
-//! `interface` has the inputs and effects. The concerns: [`pre_vote`], [`election`], [`stickiness`], [`validation`],
-//! [`replication`], [`following`], [`commit`], [`snapshots`], [`membership`], [`check_quorum`], [`own_disk`], [`fetching`], [`repair`],
-//! [`handover`], [`witness`], [`read`], [`lease`], [`follower_read`]. The persistent stream: `io`. The pure leaves: [`quorum`], [`progress`], [`inflight`], [`role`].
+//! This file has the state, the dispatch on the input, and functions that every concern needs (terms, sending). `interface` has the
+//! inputs and effects. The concerns: [`pre_vote`], [`election`], [`stickiness`], [`validation`], [`replication`], [`following`],
+//! [`commit`], [`snapshots`], [`membership`], [`check_quorum`], [`own_disk`], [`fetching`], [`repair`], [`handover`], [`witness`],
+//! [`read`], [`lease`], [`follower_read`]. The persistent stream: `io`. The pure leaves: [`quorum`], [`progress`], [`inflight`],
+//! [`role`].
 //! Not here: sessions and state machines ([`crate::applier`]), disks ([`crate::store`]).
 //!
 //! # Ordering
@@ -107,7 +108,7 @@ pub struct Core {
     unapplied_bytes: u64,
     /// Reads for which this follower asks its leader.
     asked: Asked,
-    /// A handover after which another node leads, or will.
+    /// A leadership transfer after which another node leads, or will.
     handed: Option<Handover>,
     attempt: Attempt,
     readiness: Readiness,
@@ -370,8 +371,8 @@ impl Core {
         if envelope.to.node != me.node || envelope.to.incarnation < me.incarnation {
             return Some(Refusal::WrongReceiver);
         }
-        // The sender may be a member that this node has not heard of yet, or have a later incarnation than it has heard of. It may also not
-        // know its own yet, if it was removed and came back. So only answers need the right one: they vouch for a disk.
+        // The sender may be a member that this node has not heard of yet, or have a later incarnation than it has heard of. It may
+        // also not know its own yet, if it was removed and came back. So only answers need the right one: they vouch for a disk.
         let vouches = || matches!(body.claim(envelope), Claim::Sent(_) | Claim::AskedForVote { .. });
         let is_former = envelope.from.incarnation < self.members.incarnation(from) && vouches();
         mutant!(self.config, IncarnationIgnored, is_former = false);

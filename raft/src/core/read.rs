@@ -1,9 +1,8 @@
 //! Linearizable reads without a log entry (thesis, §6.4). A heartbeat round that began after the read had arrived
 //! proves that no other node led at that moment.
 //!
-//! Rounds are numbered by the leader and echoed in every answer, appends included, so an
-//! answer can only confirm what was asked before it. Reads that arrive while a round is
-//! under way share the next one. Not here: waiting until the index is applied
+//! Rounds are numbered by the leader and echoed in every answer, appends included, so an answer can only confirm what was asked before
+//! it. Reads that arrive while a round is in flight share the next one. Not here: waiting until the index is applied
 //! ([`crate::node`]).
 
 use super::role::{PendingRead, Role};

@@ -86,7 +86,8 @@ impl Core {
 /// The follower's side.
 #[doc(hidden)]
 impl Core {
-    /// Notes the last entry that the state machine has applied. Without this, a handover waits only for the successor's log.
+    /// Notes the last entry that the state machine has applied. Without this, a leadership transfer waits only for the successor's
+    /// log.
     #[inline]
     pub fn note_applied(&mut self, applied: LogIndex, out: &mut impl Output) {
         self.readiness.applied = Some(applied);

@@ -13,12 +13,12 @@
 //! uncommitted entry is lost, the follower acknowledges only the entries before it. If nobody helps with an entry that the node has
 //! applied already, its own snapshot replaces the entry.
 //!
-//! A leader must serve every entry, so a node with a damaged log leaves campaigning to others at first. If nobody leads for
-//! long, the others may lack entries that it has. It then campaigns, and asks for the payloads before it leads. If a quorum
-//! lacks an entry, the candidate removes it from its own log and everything behind it: it was never committed. It never
-//! will be, because these members have reached the candidate's term, and accept nothing from earlier leaders. A damaged entry
-//! that neither exists elsewhere nor is lacked by a quorum may be committed, so the candidate waits for the other members. A node
-//! does not campaign either if a damaged entry may name the members, because it does not know whose votes count.
+//! A leader must serve every entry, so a node with a damaged log leaves campaigning to others at first. If nobody leads for long, the
+//! others may lack entries that it has. It then campaigns, and asks for the payloads before it leads. If a quorum lacks an entry, the
+//! candidate removes it from its own log and everything after it: it was never committed. It never will be, because these members have
+//! reached the candidate's term, and accept nothing from earlier leaders. A damaged entry that neither exists elsewhere nor is lacked
+//! by a quorum may be committed, so the candidate waits for the other members. A node does not campaign either if a damaged entry may
+//! name the members, because it does not know whose votes count.
 //!
 //! Not here: writing the payloads ([`crate::store`]); a snapshot in place of entries that the leader has purged
 //! ([`super::snapshots`]).
@@ -39,7 +39,7 @@ const TIMEOUT: u32 = 3;
 /// Requests for payloads: this node's own, and those of other members.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Repairs {
-    /// The next request is for the first damaged entry behind this one.
+    /// The next request is for the first damaged entry after this one.
     behind: LogIndex,
     asked_at: LocalTime,
     /// Number of requests since payloads last arrived.
@@ -48,7 +48,7 @@ pub(super) struct Repairs {
     stays: (LogId, u32),
     /// How often a snapshot would have helped.
     wishes: u32,
-    /// The first entry that was mended.
+    /// The first entry that was repaired.
     first: Option<LogId>,
     /// Requests of others that wait for this node's disk, one of each member at most.
     requests: Vec<(Envelope, LogId)>,
@@ -80,7 +80,7 @@ impl Core {
         }
     }
 
-    /// Asks the sender of a message for entries. This log may not know its incarnation, and cannot grow before it is mended.
+    /// Asks the sender of a message for entries. This log may not know its incarnation, and cannot grow before it is repaired.
     fn ask_sender(&self, heard: Envelope, first: LogId, out: &mut impl Output) {
         self.answer(Envelope { session: 0, round: 0, ..heard }, Body::RequestEntries { first }, IoId::NOTHING, out);
     }
@@ -156,7 +156,7 @@ impl Core {
         self.repairs.take_if(|repairs| !self.log.is_damaged() && repairs.requests.is_empty());
     }
 
-    /// Takes the answer of another member, and asks it for the next damaged entry.
+    /// Handles the answer of another member, and asks it for the next damaged entry.
     #[cold]
     pub(super) fn on_entries(
         &mut self,
@@ -226,7 +226,7 @@ impl Core {
         }
     }
 
-    /// Returns whether the same damage has outlasted several repairs. It may lie outside of the payloads.
+    /// Returns whether the same damage has outlasted several repairs. It may be outside of the payloads.
     pub(super) fn repairs_in_vain(&self) -> bool {
         self.repairs.as_ref().is_some_and(|repairs| repairs.stays.1 > TIMEOUT)
     }

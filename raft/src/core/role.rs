@@ -142,7 +142,7 @@ pub struct Leader {
     pub lease: Lease,
     /// Set while the leadership is being handed over. Commands must wait once the successor is ready.
     pub handover: Option<Handover>,
-    /// The change of the members that is under way.
+    /// The membership change that is in flight.
     pub plan: Option<Plan>,
 }
 

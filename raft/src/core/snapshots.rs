@@ -16,8 +16,8 @@
 //! entries before its log. It votes, and does not campaign. An entry that cannot be repaired need not be known as committed: the
 //! leader sends the snapshot once it has applied that entry.
 //!
-//! A follower may tell with a `SnapshotRoom` that it takes more parts before it has answered the first one. Otherwise one part is
-//! under way. Parts are sent again if heartbeats are answered for long and the parts are not.
+//! A follower may tell with a `SnapshotRoom` that it takes more parts before it has answered the first one. Otherwise one part is in
+//! flight. Parts are sent again if heartbeats are answered for long and the parts are not.
 //!
 //! A purge is a write of the persistent stream. On a follower that takes a snapshot over, it is the moment at which the
 //! snapshot counts: all promises of the node wait for the writes before them.
@@ -160,8 +160,8 @@ impl Core {
         self.shipments().filter(move |(to, ..)| is_ignored(*to)).map(|(to, last, _)| (to, last))
     }
 
-    /// An index behind which the log is still needed: followers that receive a snapshot, or have just got one, go on there.
-    /// Those that are not heard any more or cannot store it do not count, or the log would grow for ever.
+    /// An index after which the log is still needed: followers that receive a snapshot, or have just got one, continue there. Those
+    /// that are not heard any more or cannot store it do not count, or the log would grow for ever.
     fn needed_after(&self, now: LocalTime) -> LogIndex {
         let Role::Leader(leader) = &self.role else { return LogIndex(u64::MAX) };
         let span_ns = self.config.timing.election_timeout_max_ns;
@@ -183,8 +183,8 @@ impl Core {
         out.push(Effect::Purge { id, through });
     }
 
-    /// Takes a snapshot over that covers more than the node has committed, or a damaged entry. A log that lacks its last entry
-    /// begins anew behind it.
+    /// Takes a snapshot over that covers more than the node has committed, or a damaged entry. A log that lacks its last entry begins
+    /// anew after it.
     fn take_over(&mut self, now: LocalTime, asked: Option<Envelope>, last: LogId, hash: u64, out: &mut impl Output) {
         if !matches!(self.role, Role::Follower(_)) && last.index > self.commit {
             return; // The node has campaigned meanwhile, with its present log. The next leader will feed it again.
@@ -212,7 +212,7 @@ impl Core {
             }
             self.commit_to(last.index, out);
         }
-        // The node's own hashes are wrong behind an entry that was damaged when it started.
+        // The node's own hashes are wrong after an entry that was damaged when it started.
         self.log.know_hash(last.index, hash);
         if was_damaged {
             self.report_repair(last, out);
@@ -226,7 +226,7 @@ impl Core {
         }
     }
 
-    /// Reports the entries behind a snapshot that replaced a damaged one, unless there is another damaged one.
+    /// Reports the entries after a snapshot that replaced a damaged one, unless there is another damaged one.
     #[cold]
     pub(super) fn report_repair(&self, last: LogId, out: &mut impl Output) {
         let behind = || self.log.iter().filter(|(id, _)| id.index > last.index);
@@ -317,7 +317,7 @@ impl Core {
         }
     }
 
-    /// Asks the leader for a snapshot, if this follower cannot go on without one.
+    /// Asks the leader for a snapshot, if this follower cannot continue without one.
     pub(super) fn ask_for_snapshot(&self, asked: Envelope, out: &mut impl Output) {
         let stays_damaged = self.seeks_in_vain() || self.repairs_in_vain();
         let lacks = self.lacks.filter(|_| self.lacks_state() || stays_damaged);

@@ -1,14 +1,14 @@
 //! Leader stickiness (thesis, §4.2.3 and §6.4.1): a node ignores requests for votes while its leader is alive.
 //!
-//! The node ignores requests for votes and pre-votes, and also the terms in them. So a member that was partitioned, or
-//! removed without knowing it, cannot depose a working leader. A leader also ignores the answers of a node that it has removed,
-//! because they may contain a later term, too. So may the requests of a candidate with a damaged log for its entries. *Alive* means heard within the shortest election
-//! timeout; for the leader itself, that it heard from a quorum within that time. Requests of the leader itself are not
-//! ignored: it has stepped down or restarted, so there is no leader to wait for.
+//! The node ignores requests for votes and pre-votes, and also the terms in them. So a member that was partitioned, or removed without
+//! knowing it, cannot depose a working leader. A leader also ignores the answers of a node that it has removed, because they may
+//! contain a later term, too. So may the requests of a candidate with a damaged log for its entries. *Alive* means heard within the
+//! shortest election timeout; for the leader itself, that it heard from a quorum within that time. Requests of the leader itself are
+//! not ignored: it has stepped down or restarted, so there is no leader to wait for.
 //!
-//! A node that has just started does not know which leader it heard before. So it grants no votes for one shortest
-//! election timeout of its own clock. Leases ([`super::lease`]) rely on this: a lease must not end because a voter restarted. Nor must it
-//! end because a voter learnt of a higher term, so the voter stays bound to the leader that it had heard before.
+//! A node that has just started does not know which leader it heard before. So it grants no votes for one shortest election timeout of
+//! its own clock. Leases ([`super::lease`]) rely on this: a lease must not end because a voter restarted. Nor must it end because a
+//! voter learnt of a higher term, so the voter stays bound to the leader that it had heard before.
 //!
 //! The first boot of a node needs no such pause, because no earlier boot can have heard a leader. An empty disk would
 //! not prove a first boot. Answers to heartbeats do not wait for the disk, so a node may have confirmed a leader and

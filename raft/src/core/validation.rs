@@ -36,8 +36,9 @@ impl Core {
         }
     }
 
-    /// Only voters are asked, but they may have been removed since. A node that asked for votes has voted for itself in that term,
-    /// and this vote was durable before it asked. Pre-votes are never written down. So a grant may answer a request that this node forgot in a crash.
+    /// Only voters are asked, but they may have been removed since. A node that asked for votes has voted for itself in that term, and
+    /// this vote was durable before it asked. Pre-votes are never written down. So a grant may answer a request that this node forgot
+    /// in a crash.
     fn objection_to_grant(&self, envelope: &Envelope, is_pre_vote: bool) -> Option<Refusal> {
         let stood = envelope.term == self.hard.term && self.hard.vote == Some(self.config.me.node);
         let has_left = !self.awaits_own_vote();

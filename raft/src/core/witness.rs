@@ -1,11 +1,12 @@
 //! Voters without a state machine (thesis, §11.7.2).
 //!
-//! A witness votes, and keeps the last part of the log. So a cluster of two replicas and a witness goes on if one of the three
-//! is lost, with the disks and the work of two.
+//! A witness votes, and keeps the last part of the log. So a cluster of two replicas and a witness continues if one of the three is
+//! lost, with the disks and the work of two.
 //!
 //! After such a loss, only the witness may have the last entries. Then nobody else can be elected. So the witness leads, takes no
-//! commands, and sends its log to the others. The first one that has the whole log takes over, as in a [handover](super::handover).
-//! The witness adds no entry, not even a no-op. So a replica that comes back with the same log can be elected as well.
+//! commands, and sends its log to the others. The first one that has the whole log takes over, as in a [leadership
+//! transfer](super::handover). The witness adds no entry, not even a no-op. So a replica that comes back with the same log can be
+//! elected as well.
 //!
 //! A snapshot for a witness has no state, and a snapshot of a witness helps nobody else. So a witness keeps each entry until every
 //! quorum has a replica with it. The heartbeats of a witness's replication session name no later commit than that.
@@ -120,7 +121,7 @@ impl Core {
         }
     }
 
-    /// The index behind which a witness must keep its log, because replicas may lack these entries. `None` on a replica.
+    /// The index after which a witness must keep its log, because replicas may lack these entries. `None` on a replica.
     #[must_use]
     pub fn kept_for_replicas(&self) -> Option<LogIndex> {
         mutant!(self.config, WitnessPurgesEarly, return None);

@@ -1,4 +1,4 @@
-//! The message by which a member shows who it is: its folder, its starts, its founding, and how far it has got.
+//! The message by which a member shows who it is: its folder, its starts, its bootstrap, and how far it has got.
 //!
 //! The content is private, so that later releases can add to it. A transport of one's own carries the bytes of
 //! [`Greeting::encode`].
@@ -80,7 +80,7 @@ pub(crate) enum Bootstrap {
     Proposed(Configuration),
     /// The cluster began with these members.
     Bootstrapped(Configuration),
-    /// An older release founded the cluster. These are its present members, and the first ones by this node's settings.
+    /// An older release bootstrapped the cluster. These are its present members, and the first ones by this node's settings.
     Unknown { members: Configuration, first: Configuration },
 }
 

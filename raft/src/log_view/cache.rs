@@ -24,14 +24,14 @@ pub(super) struct Cache {
     pub(super) bytes: u64,
     /// Index of the last entry before the window. Payloads in the window were never evicted.
     before_window: u64,
-    /// The runs that were read back, oldest first: the first and the last index of each. All of them lie before the window.
+    /// The runs that were read back, oldest first: the first and the last index of each. All of them are before the window.
     fetched: VecDeque<(LogIndex, LogIndex)>,
     /// Total length of the payloads that were read back.
     fetched_bytes: u64,
 }
 
 impl Cache {
-    /// The cache of a log that begins behind an index.
+    /// The cache of a log that begins after an index.
     pub(super) fn new(head: LogIndex) -> Self {
         Self { before_window: head.0, ..Self::default() }
     }
@@ -53,7 +53,7 @@ impl Cache {
         Self { bytes, before_window, fetched, fetched_bytes }
     }
 
-    /// Begins a new window behind an entry at the log's end. Its payload is not in memory, and the window has no gaps.
+    /// Begins a new window after an entry at the log's end. Its payload is not in memory, and the window has no gaps.
     pub(super) fn begin_after(&mut self, index: LogIndex) {
         if self.bytes > self.fetched_bytes {
             self.fetched.push_back((LogIndex(self.before_window + 1), index.prev()));
@@ -70,7 +70,7 @@ impl Cache {
         }
     }
 
-    /// True if the payload at an index lies before the window, so that it was read back if it is in memory.
+    /// True if the payload at an index is before the window, so that it was read back if it is in memory.
     pub(super) const fn is_fetched(&self, index: u64) -> bool {
         index <= self.before_window
     }

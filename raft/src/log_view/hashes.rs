@@ -1,5 +1,5 @@
-//! Corrections of a log's hashes. A log that was read from the disk lacks its purged head and its damaged payloads, so its hashes
-//! lack them too. Snapshots and mended entries supply what is missing.
+//! Corrections of a log's hashes. A log that was read from the disk lacks its purged head and its damaged payloads, so its hashes lack
+//! them too. Snapshots and repaired entries supply what is missing.
 //!
 //! Not here: the hash itself ([`crate::digest::prefix_hash`]).
 
@@ -12,8 +12,8 @@ use crate::types::{LogId, LogIndex};
 
 #[doc(hidden)]
 impl LogView {
-    /// Corrects all hashes of a log that began behind a head. `hash` is the hash of the whole log up to an index. Nothing
-    /// changes if the log does not reach that index.
+    /// Corrects all hashes of a log that began after a head. `hash` is the hash of the whole log up to an index. Nothing changes if
+    /// the log does not reach that index.
     pub fn know_hash(&mut self, index: LogIndex, hash: u64) {
         let Some(partial) = self.hash_at(index) else { return };
         if self.known_from > Some(index) {
@@ -31,7 +31,7 @@ impl LogView {
 
     /// Lets the hashes include a payload that was lost when the node started.
     ///
-    /// The hashes behind the entry are wrong until then. If one of them was corrected since, those before it are wrong instead. The
+    /// The hashes after the entry are wrong until then. If one of them was corrected since, those before it are wrong instead. The
     /// correction ends at a neighbour that is still lost, whose own correction includes it. So many entries cost one pass.
     pub(super) fn correct_hashes(&mut self, id: LogId, payload: &Payload) {
         let before = self.hash_at(id.index.prev()).unwrap_or_default();

@@ -45,7 +45,7 @@ const LOST: u64 = u64::MAX;
 // Each entry needs a slot, and the limit on payloads does not bound the number of entries.
 const _: () = assert!(size_of::<Slot>() <= 24);
 
-/// The replicated log of one node, or the part of it behind its head. Index 1 is the first entry of a whole log.
+/// The replicated log of one node, or the part of it after its head. Index 1 is the first entry of a whole log.
 ///
 /// ```
 /// use squall_raft::log_view::{LogView, View};
@@ -82,7 +82,7 @@ pub struct LogView {
 }
 
 impl LogView {
-    /// An empty log that begins behind the entry `head`. Its term is 0 if it is not known.
+    /// An empty log that begins after the entry `head`. Its term is 0 if it is not known.
     #[must_use]
     pub fn behind(head: LogId) -> Self {
         Self { head, last: head, cache: Cache::new(head.index), ..Self::default() }
@@ -112,7 +112,7 @@ impl LogView {
         self.slots.is_empty()
     }
 
-    /// The term of the entry at an index, which may be that of the head. `None` before the head and behind the end.
+    /// The term of the entry at an index, which may be that of the head. `None` before the head and after the end.
     #[must_use]
     #[inline]
     pub fn term_at(&self, index: LogIndex) -> Option<Term> {
@@ -131,8 +131,8 @@ impl LogView {
         self.term_at(index).map(|term| LogId { term, index })
     }
 
-    /// Hash of the log up to an index, including the entries that were purged since. `None` before the head and behind the
-    /// end. A log that began behind a head leaves everything before it out, until [`Self::know_hash`].
+    /// Hash of the log up to an index, including the entries that were purged since. `None` before the head and after the end. A log
+    /// that began after a head leaves everything before it out, until [`Self::know_hash`].
     #[must_use]
     pub fn hash_at(&self, index: LogIndex) -> Option<u64> {
         if index == self.head.index { Some(self.head_hash) } else { self.slot(index).map(|slot| slot.hash ^ self.correction) }
@@ -181,7 +181,7 @@ impl LogView {
         !self.lost.is_empty()
     }
 
-    /// The first entry behind an index whose payload is lost.
+    /// The first entry after an index whose payload is lost.
     #[must_use]
     pub fn lost_behind(&self, index: LogIndex) -> Option<LogId> {
         let at = self.lost.partition_point(|lost| *lost <= index);
@@ -224,7 +224,7 @@ impl LogView {
         }
     }
 
-    /// Adds the entry behind the last one. Returns the hash of the log up to it.
+    /// Adds the entry after the last one. Returns the hash of the log up to it.
     ///
     /// # Panics
     /// If its index or term does not follow. The caller must check both.
@@ -299,7 +299,7 @@ impl LogView {
         panic!("terms never fall along a log: {} after {}", LogId { term, index }, self.last)
     }
 
-    /// Removes every entry behind `last`, with its payload. If the head is behind `last`, all entries are removed.
+    /// Removes every entry after `last`, with its payload. If the head is after `last`, all entries are removed.
     pub fn truncate(&mut self, last: LogIndex) {
         let last = last.max(self.head.index);
         for index in last.0 + 1..=self.last.index.0 {
@@ -372,8 +372,8 @@ impl LogView {
 
     /// The last entry at or before `bound.index` whose term is not above `bound.term`.
     ///
-    /// Two logs that disagree at `bound` cannot agree behind the returned entry, because terms never fall along a log. So
-    /// whole terms are skipped at once.
+    /// Two logs that disagree at `bound` cannot agree after the returned entry, because terms never fall along a log. So whole terms
+    /// are skipped at once.
     #[must_use]
     pub fn last_not_above(&self, bound: LogId) -> LogId {
         let (mut low, mut high) = (self.head.index.0, bound.index.0.min(self.last.index.0));
@@ -481,7 +481,7 @@ mod tests {
         assert_ne!(one.hash_at(LogIndex(2)), other.hash_at(LogIndex(2)));
     }
 
-    /// Every index is tested, also those before the head and behind the end.
+    /// Every index is tested, also those before the head and after the end.
     #[test]
     fn a_log_that_begins_later_answers_as_the_whole_one() {
         let mut whole = log(&[1, 1, 2, 2, 3, 3]);

@@ -4,7 +4,7 @@ use super::LogView;
 use crate::entry::{Entry, Payload};
 
 impl LogView {
-    /// `TruncationNotLogged`: replaces one entry. The entries behind it stay, whatever their terms are.
+    /// `TruncationNotLogged`: replaces one entry. The entries after it stay, whatever their terms are.
     pub(crate) fn overwrite(&mut self, entry: Entry) {
         let behind = self.position(entry.id.index).map_or(0, |position| position + 1);
         let stay: Vec<_> =

@@ -1,4 +1,4 @@
-//! Changes of the members, and the reasons why one is refused.
+//! Membership changes, and the reasons why one is refused.
 //!
 //! Not here: how a leader carries a change out ([`crate::core::membership`]).
 
@@ -10,7 +10,7 @@ use crate::types::{Incarnation, NodeId};
 /// Upper bound of an address: a name has at most 253 bytes, and a port 5 digits.
 pub(crate) const ADDRESS_BYTES_MAX: usize = 260;
 
-/// A change of the members. Those that it does not name stay what they are.
+/// A membership change. Those that it does not name stay what they are.
 ///
 /// ```
 /// use squall_raft::membership::{Change, Configuration};
@@ -77,7 +77,7 @@ pub enum ChangeError {
     /// The caller has seen other members.
     #[error("found other members than the change expects")]
     OtherMembers,
-    /// Another change is under way, or the leader is new or hands over. Try again later.
+    /// Another change is in flight, or the leader is new or hands over. Try again later.
     #[error("found another change under way, or a new leader, expected the end of it")]
     UnderWay,
     /// A later change took the place of this one while it waited for new or silent voters. Its earlier steps stay in force. New
@@ -125,8 +125,8 @@ impl Change {
 
     /// Lets a member that has lost its disk begin a new incarnation. It loses its vote until it has the log again.
     ///
-    /// Its old folder is refused from then on, and halts if it still runs. Start it with an empty folder, and with its [incarnation](Configuration::incarnation) in
-    /// [`Config::me`](crate::config::Config::me). So it never acts as what it was before.
+    /// Its old folder is refused from then on, and halts if it still runs. Start it with an empty folder, and with its
+    /// [incarnation](Configuration::incarnation) in [`Config::me`](crate::config::Config::me). So it never acts as what it was before.
     #[must_use]
     pub fn renewed(mut self, node: NodeId) -> Self {
         self.renewed.push(node);

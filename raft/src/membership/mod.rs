@@ -277,7 +277,7 @@ impl Configuration {
         self.towards(&first.with_details_of(to, self))
     }
 
-    /// The configuration behind a joint one.
+    /// The configuration after a joint one.
     pub(crate) fn without_outgoing(&self) -> Self {
         let next = Self { outgoing: Vec::new(), ..self.clone() };
         next.with_details_of(self, self)

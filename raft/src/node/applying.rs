@@ -1,4 +1,4 @@
-//! Applying committed entries: within the step that commits them, or beside the node.
+//! Applying committed entries: within the step that commits them, or in the background.
 //!
 //! A command may take seconds, and consensus must not wait for it. So a driver takes the state machine out of the node as a
 //! [`Job`], runs it on another thread, and gives it back:
@@ -113,12 +113,12 @@ impl<S: StateMachine> Seat<S> {
         Some(applier)
     }
 
-    /// Puts an applier in its place that was restored from a snapshot. A job that is under way counts no more.
+    /// Puts an applier in its place that was restored from a snapshot. A job that is in flight counts no more.
     pub fn replace(&mut self, applier: Applier<S>) {
         *self = Self { job: self.job + 1, ..Self::new(applier) };
     }
 
-    /// Returns whether a job is under way, or waits with its entries.
+    /// Returns whether a job is in flight, or waits with its entries.
     pub const fn has_job(&self) -> bool {
         self.applier.is_none() || !self.next.is_empty()
     }
@@ -203,14 +203,14 @@ impl<S: StateMachine> Job<S> {
 impl<S: StateMachine> Node<S> {
     /// Leaves the work of the state machine to [`Self::take_job`], unless its commands are [quick](StateMachine::is_quick).
     ///
-    /// The node then goes on while a command takes its time. It has no [applier](Self::applier) meanwhile.
+    /// The node then continues while a command takes its time. It has no [applier](Self::applier) meanwhile.
     pub fn apply_when_asked(&mut self) {
         let is_quick = self.config.machine.is_quick() && self.pace == Pace::AtOnce;
         self.pace = if is_quick { Pace::Quickly } else { Pace::WhenAsked };
     }
 
-    /// The indexes of the commands in the next job. `None` if there is no job, or if one is under way. A job without commands
-    /// begins a snapshot.
+    /// The indexes of the commands in the next job. `None` if there is no job, or if one is in flight. A job without commands begins a
+    /// snapshot.
     #[must_use]
     pub fn commands_waiting(&self) -> Option<Range<u64>> {
         let Running { seat, snapshots, .. } = self.running().filter(|_| matches!(self.pace, Pace::Quickly | Pace::WhenAsked))?;

@@ -155,7 +155,7 @@ impl<S: StateMachine> Node<S> {
         let kinds = [
             ("segments", segments, self.store.segments()),
             ("snapshots", snapshots, running.snapshots.kept.count()),
-            // A leader may go on with the one that it was sending.
+            // A leader may continue with the one that it was sending.
             ("parts of snapshots", parts, 1),
             ("unfinished files", unfinished, 0),
         ];

@@ -1,4 +1,5 @@
-//! The part of a boot between the log and the first step: restoring the state machine from the newest whole snapshot, and making the core.
+//! The part of a boot between the log and the first step: restoring the state machine from the newest whole snapshot, and making the
+//! core.
 //!
 //! A snapshot that is [damaged or unreadable](crate::store::rereads) is skipped. An older one, or the beginning of the log, takes its
 //! place if the log still reaches it.
@@ -40,7 +41,7 @@ pub(super) struct Booting<S> {
 
 /// The next step of a boot.
 enum Next<S> {
-    /// Another read is under way.
+    /// Another read is in flight.
     Reads(Box<Booting<S>>),
     /// The state machine is restored.
     Starts(Box<Booting<S>>, Restored<S>),
@@ -77,7 +78,7 @@ impl<S: StateMachine> Booting<S> {
         self.reading == op
     }
 
-    /// Takes the end of an operation.
+    /// Handles the completion of an operation.
     fn disk_done(
         mut self: Box<Self>,
         config: &NodeConfig<S>,
@@ -120,7 +121,7 @@ impl<S: StateMachine> Node<S> {
         self.boot_on(now, next, out);
     }
 
-    /// Takes the end of an operation while a snapshot is being restored.
+    /// Handles the completion of an operation while a snapshot is being restored.
     pub(super) fn restore_on(
         &mut self,
         now: LocalTime,

@@ -1,4 +1,4 @@
-//! The part of a node that takes snapshots when they are due, purges the log behind them, and takes a leader's snapshot over.
+//! The part of a node that takes snapshots when they are due, purges the log after them, and takes a leader's snapshot over.
 //!
 //! Not here: the files ([`super::snapshots`]), the rules of consensus ([`crate::core::snapshots`]).
 
@@ -69,7 +69,7 @@ impl<S: StateMachine> Node<S> {
         } else if snapshots.room() == Room::Short || core.log().is_damaged() && !core.is_witness() {
             last.index // The snapshot covers entries that are damaged here.
         } else {
-            // A witness may have the only copy of the entries behind the damage, and its snapshot helps nobody else.
+            // A witness may have the only copy of the entries after the damage, and its snapshot helps nobody else.
             let lost = successors(core.log().lost_behind(LogIndex(0)), |id| core.log().lost_behind(id.index));
             lost.map(|id| id.index).take_while(|index| *index <= last.index).fold(usual, LogIndex::max)
         }
@@ -198,7 +198,7 @@ impl<S: StateMachine> Node<S> {
                 }
             }
         } else if !running.snapshots.take(&self.config, saving, &header) {
-            // A state machine that persists its state goes on doing so. The log stays whole.
+            // A state machine that persists its state keeps doing so. The log stays whole.
             if running.seat.here().is_some_and(|applier| applier.machine().persisted().is_some()) {
                 running.snapshots.answer(last.index, out);
             } else {
@@ -233,7 +233,7 @@ impl<S: StateMachine> Running<S> {
         !self.core.lacks_state() && !self.snapshots.is_restoring()
     }
 
-    /// The last entry that is both durable here and committed. Behind it, the log may contradict a leader's snapshot.
+    /// The last entry that is both durable here and committed. After it, the log may contradict a leader's snapshot.
     pub(super) fn settled(&self) -> LogIndex {
         self.core.durable_log().index.min(self.core.commit_index())
     }

@@ -66,7 +66,8 @@ impl<S: StateMachine> Draft<S> {
     }
 }
 
-/// The next bytes of a snapshot, and whether they are the last ones. Those may be none. `begun` has the bytes that are not written yet.
+/// The next bytes of a snapshot, and whether they are the last ones. Those may be none. `begun` has the bytes that are not written
+/// yet.
 pub(super) fn piece_of_state<S: StateMachine>(saving: &mut Saving<S>, begun: &mut Bytes, len: usize) -> (Bytes, bool) {
     // A part may be as long as thousands of pieces. It is copied once.
     if begun.len() < len {

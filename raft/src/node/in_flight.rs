@@ -1,4 +1,4 @@
-//! Shows the snapshots that are under way, and how far they are.
+//! Shows the snapshots that are in flight, and how far they are.
 //!
 //! Not here: the work itself ([`super::snapshots`], [`crate::core::snapshots`]).
 
@@ -6,7 +6,7 @@ use super::{Node, NodePhase};
 use crate::applier::StateMachine;
 use crate::types::{LogId, NodeId};
 
-/// A snapshot that is under way.
+/// A snapshot that is in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct UnderWay {
@@ -14,7 +14,7 @@ pub struct UnderWay {
     pub work: Work,
     /// The last entry that the snapshot covers.
     pub last: LogId,
-    /// The bytes that are done, including the last write, which may still go on.
+    /// The bytes that are done, including the last write, which may still continue.
     pub bytes: u64,
     /// The length of the snapshot. `None` while it is being taken, because nobody knows it yet.
     pub total_bytes: Option<u64>,

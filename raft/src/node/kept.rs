@@ -33,7 +33,7 @@ impl Kept {
         self.files.len()
     }
 
-    /// The number of those that cover no entry behind an index.
+    /// The number of those that cover no entry after an index.
     pub fn count_up_to(&self, index: LogIndex) -> usize {
         self.files.iter().filter(|(last, _)| last.index <= index).count()
     }

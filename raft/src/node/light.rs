@@ -27,7 +27,7 @@ use crate::types::{LocalTime, LogId, LogIndex, NodeId};
 const TRAILING_PERIODS: u64 = 4;
 
 impl<S: StateMachine> Node<S> {
-    /// Purges the log behind the state that the database has just persisted.
+    /// Purges the log after the state that the database has just persisted.
     pub(super) fn rely_on_database(&mut self, now: LocalTime, header: &SnapshotHeader, out: &mut Effects<Self>) {
         let last = header.last;
         // A period of 0 bytes sets no limit.
@@ -75,7 +75,8 @@ impl<S: StateMachine> Node<S> {
         running.snapshots.answer(last.index, out);
     }
 
-    /// Answers the reads of snapshots that have no file. The core then begins anew with each answer of the follower, until there is one.
+    /// Answers the reads of snapshots that have no file. The core then begins anew with each answer of the follower, until there is
+    /// one.
     pub(super) fn order_files(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         let NodePhase::Running(running) = &mut self.phase else { return };
         let Running { core, outbox, waiting, snapshots, .. } = &mut **running;
@@ -103,7 +104,7 @@ impl<S: StateMachine> Node<S> {
     }
 }
 
-/// The steps of streams, which a driver takes beside the node.
+/// The steps of streams, which a driver takes in the background.
 #[cfg(feature = "driver")]
 impl<S: StateMachine + Send + 'static> Node<S> {
     /// The step that should be taken before an operation.

@@ -23,12 +23,12 @@ impl<S: StateMachine> Node<S> {
         Self { store, ..Self::boot(config, boot, &mut Effects::default()) }
     }
 
-    /// Takes the next operation for the log store. The driver must run them in this order. At most two are under way.
+    /// Takes the next operation for the log store. The driver must run them in this order. At most two are in flight.
     pub fn take_log_op(&mut self) -> Option<(OpId, LogOp)> {
         self.store.take_log_op()
     }
 
-    /// Takes the end of an operation of the log store. An error halts the node.
+    /// Handles the completion of an operation of the log store. An error halts the node.
     pub fn log_done(&mut self, now: LocalTime, op: OpId, result: io::Result<LogReply>, out: &mut Effects<Self>) {
         let event = self.store.log_done(op, result, out);
         self.on_store_event(now, event, out);

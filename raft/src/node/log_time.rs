@@ -25,7 +25,7 @@ pub(super) const NOBODY: RequestId = RequestId(u64::MAX);
 pub(super) struct Written {
     term: Term,
     at: LocalTime,
-    /// The end of the log behind that entry.
+    /// The end of the log after that entry.
     index: LogIndex,
 }
 

@@ -149,7 +149,7 @@ struct Running<S> {
     snapshots: Snapshots<S>,
     /// Set if the node has started without its state, and its own snapshots may have it.
     unreadable: Option<Box<Unreadable<S>>>,
-    /// Entries up to this one may lie in a damaged segment, so they trail no snapshot.
+    /// Entries up to this one may be in a damaged segment, so they trail no snapshot.
     damaged_through: LogIndex,
     written: Written,
     digests: Digests,
@@ -372,7 +372,7 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    /// Takes the end of an operation that is not the log's. False if it is the log's.
+    /// Handles the completion of an operation that is not the log's. False if it is the log's.
     #[cold]
     fn finish_background_op(
         &mut self,

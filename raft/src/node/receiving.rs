@@ -33,7 +33,7 @@ pub(super) struct Arriving<S> {
     pub asked: Envelope,
     /// The length of the whole file.
     pub file_bytes: u64,
-    /// The offset behind the last part that has arrived.
+    /// The offset after the last part that has arrived.
     arrived: u64,
     /// The parts in memory. The first ones are being written.
     parts: VecDeque<Bytes>,
@@ -54,7 +54,7 @@ enum State<S> {
 }
 
 impl<S: StateMachine> Arriving<S> {
-    /// Begins behind the bytes that arrived before the last boot.
+    /// Begins after the bytes that arrived before the last boot.
     pub fn begin(asked: Envelope, part: &SnapshotPart, arrived: u64, room_bytes: u64) -> Self {
         let state = if arrived == 0 { State::Restoring(Box::new(Restore::begin(part.last))) } else { State::Unread };
         let (file_bytes, parts) = (part.file_bytes, VecDeque::new());
@@ -83,7 +83,7 @@ impl<S: StateMachine> Arriving<S> {
         }
     }
 
-    /// The offset of the part that the leader shall send now. Behind the last part, the answer is that of the whole snapshot.
+    /// The offset of the part that the leader shall send now. After the last part, the answer is that of the whole snapshot.
     pub fn take_answer(&mut self) -> Option<u64> {
         let is_due = self.owes_answer && self.waiting_bytes() < self.room_bytes && self.arrived < self.file_bytes;
         self.owes_answer &= !is_due;

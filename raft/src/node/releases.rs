@@ -16,13 +16,13 @@ use crate::types::NodeId;
 pub(super) struct Lacking {
     /// Members that cannot read snapshots.
     pub(super) snapshots: Vec<NodeId>,
-    /// Members that know neither changes of the members nor leases.
+    /// Members that know neither membership changes nor leases.
     pub(super) changes: Vec<NodeId>,
     /// Members that know only the roles of members, and serve no followers' reads.
     pub(super) details: Vec<NodeId>,
     /// Members that would take a witness for a member with a state machine.
     witnesses: Vec<NodeId>,
-    /// The nodes that were met; `None` if the driver does not tell of all meetings.
+    /// The nodes that were met; `None` if the driver does not tell of all handshakes.
     pub(super) met: Option<BTreeSet<NodeId>>,
     /// Members that do not greet.
     pub(super) greetings: Vec<NodeId>,
@@ -48,7 +48,7 @@ impl<S: StateMachine> Node<S> {
         note(&mut self.lacking.snapshots, member, reads_snapshots);
     }
 
-    /// Notes whether a member's release knows changes of the members. While one does not, there are none, and no reads by lease.
+    /// Notes whether a member's release knows membership changes. While one does not, there are none, and no reads by lease.
     pub fn meet_changes(&mut self, member: NodeId, knows_changes: bool) {
         note(&mut self.lacking.changes, member, knows_changes);
     }

@@ -37,14 +37,14 @@ pub enum Request {
         /// The query for the state machine.
         query: Bytes,
     },
-    /// As [`Self::Query`], but the leader may answer without asking the others, if it has heard them a moment ago. That is
-    /// faster, and linearizable as long as no clock drifts by more than [`Config::clock_drift_ppm`](crate::config::Config::clock_drift_ppm).
+    /// As [`Self::Query`], but the leader may answer without asking the others, if it has heard them a moment ago. That is faster, and
+    /// linearizable as long as no clock drifts by more than [`Config::clock_drift_ppm`](crate::config::Config::clock_drift_ppm).
     LeaseQuery {
         /// The query for the state machine.
         query: Bytes,
     },
-    /// As [`Self::Query`], at any member. A follower asks its leader up to which entry it must have applied the log, and answers itself.
-    /// So readers can be spread over all members.
+    /// As [`Self::Query`], at any member. A follower asks its leader up to which entry it must have applied the log, and answers
+    /// itself. So readers can be spread over all members.
     FollowerQuery {
         /// The query for the state machine.
         query: Bytes,
@@ -59,12 +59,12 @@ pub enum Request {
     Campaign,
     /// An operator's request to take a snapshot of everything that this node has applied, and to purge its log.
     Snapshot,
-    /// An operator's request to hand the leadership over, for example before a machine is stopped. The successor catches up
-    /// first. Then clients hear [`Refused::Busy`], at most for the longest election timeout.
+    /// An operator's request to transfer leadership, for example before a machine is stopped. The successor catches up first. Then
+    /// clients hear [`Refused::Busy`], at most for the longest election timeout.
     HandOver {
         /// The member that shall lead; the first one that has caught up if there is none.
         to: Option<NodeId>,
-        /// The longest time for the attempt. Then the leader goes on.
+        /// The longest time for the attempt. Then the leader continues.
         within_ns: u64,
     },
     /// An operator's request to change the members. Only the leader can do it.
@@ -155,7 +155,7 @@ pub enum Reply {
     },
     /// How the node is.
     Status(Box<Status>),
-    /// Bytes of a snapshot's file; none behind its end.
+    /// Bytes of a snapshot's file; none after its end.
     SnapshotBytes(Bytes),
 }
 
@@ -182,7 +182,7 @@ pub enum Refused {
     /// still writing its vote for itself.
     #[error("the member may not campaign now: it leads, hears a leader, or cannot be elected")]
     MayNotCampaign,
-    /// The snapshot could not be written, or the state machine has none. The node goes on without it.
+    /// The snapshot could not be written, or the state machine has none. The node continues without it.
     #[error("the snapshot cannot be written or read, it waits for an upgrade, or the state machine has none")]
     NoSnapshot,
     /// The role of the sender does not allow this request. It needs an operator or a member.
@@ -219,7 +219,7 @@ impl Reply {
             Outcome::Registered { session } => Self::Registered { session },
             Outcome::Applied { output, .. } | Outcome::Repeated { output: Some(output), .. } => Self::Applied { index, output },
             Outcome::Repeated { output: None, .. } => Self::Forgotten,
-            // Of all internal entries, only changes of the members have a client that waits.
+            // Of all internal entries, only membership changes have a client that waits.
             Outcome::Internal => Self::Changed { index },
             Outcome::SessionExpired { .. } => Self::SessionExpired,
         }

@@ -48,7 +48,7 @@ impl<S: StateMachine> Restore<S> {
         DiskOp::Read { file: file_name(self.last), offset: self.offset, len: READ_BYTES }
     }
 
-    /// Takes the result of a read. Returns the applier behind the snapshot's last record.
+    /// Handles the result of a read. Returns the applier after the snapshot's last record.
     pub fn take(&mut self, config: &NodeConfig<S>, reply: &DiskReply) -> Result<Option<Restored<S>>, SnapshotFault> {
         match reply {
             DiskReply::Bytes(bytes) if !bytes.is_empty() => self.add(config, bytes.clone()),

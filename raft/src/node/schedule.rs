@@ -30,7 +30,7 @@ pub(super) struct Schedule {
 const NEVER: LogIndex = LogIndex(u64::MAX);
 
 impl Schedule {
-    /// The schedule of the settings, behind a snapshot up to `latest`.
+    /// The schedule of the settings, after a snapshot up to `latest`.
     pub fn behind<S>(config: &NodeConfig<S>, latest: LogIndex) -> Self {
         let bytes_max = Some(config.raft.snapshots.bytes).filter(|bytes| *bytes > 0).unwrap_or(u64::MAX);
         Self { latest, turn: due_after(config, latest), needed: NEVER, bytes: 0, bytes_max, bytes_min: 0, members_since: None }

@@ -115,9 +115,9 @@ pub(super) enum News<S> {
 }
 
 impl<S: StateMachine> Snapshots<S> {
-    /// The snapshots that a boot found in the folder: those that help, and those to remove. `applied` is the last entry that
-    /// the restored state covers. `parts` are snapshots that a leader was sending. The newest one goes on, but without the
-    /// pieces that may not have been synced.
+    /// The snapshots that a boot found in the folder: those that help, and those to remove. `applied` is the last entry that the
+    /// restored state covers. `parts` are snapshots that a leader was sending. The newest one continues, but without the pieces that
+    /// may not have been synced.
     pub fn new(config: &NodeConfig<S>, (kept, useless): (Files, Files), mut parts: Files, applied: LogIndex) -> Self {
         parts.sort_unstable();
         let unsynced = config.raft.limits.append_bytes_max.saturating_mul(PARTS_PER_SYNC.into());
@@ -289,7 +289,7 @@ impl<S: StateMachine> Snapshots<S> {
         }
     }
 
-    /// Takes a part of the leader's snapshot. [`Self::take_answer`] has the answer if the leader shall go on.
+    /// Takes a part of the leader's snapshot. [`Self::take_answer`] has the answer if the leader shall continue.
     #[cold]
     pub fn receive(&mut self, asked: &Envelope, part: SnapshotPart) {
         let is_same = self.draft.as_ref().is_some_and(|draft| {
@@ -329,7 +329,7 @@ impl<S: StateMachine> Snapshots<S> {
         arriving.take_answer().map(|offset| SnapshotInput::Written { asked: arriving.asked, last: *last, offset })
     }
 
-    /// Sets more room aside if the log has grown. A snapshot under way uses that room.
+    /// Sets more room aside if the log has grown. A snapshot in flight uses that room.
     #[inline]
     pub fn follow_log(&mut self, log: &LogView, store: &Wal) {
         let newest = self.kept.newest().map_or((LogIndex(0), 0), |(last, bytes)| (last.index, bytes));
@@ -433,7 +433,7 @@ impl<S: StateMachine> Snapshots<S> {
         }
     }
 
-    /// Takes the end of an operation, if it is one of a snapshot.
+    /// Handles the completion of an operation, if it is one of a snapshot.
     pub fn disk_done(
         &mut self,
         config: &NodeConfig<S>,

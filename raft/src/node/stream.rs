@@ -101,7 +101,7 @@ struct Reader<S> {
     first: Bytes,
     /// The offsets of some later records.
     places: Vec<(u64, Next)>,
-    /// The record that was made last, and the offset behind it.
+    /// The record that was made last, and the offset after it.
     record: Bytes,
     end: u64,
 }

@@ -5,8 +5,8 @@
 //!  the log at rest:   long piece | long piece | ..          the snapshot is as fast as the disk
 //! ```
 //!
-//! A piece waits for the batch that is being written, and not for the one behind it. A long batch is followed by a piece of its length.
-//! So the snapshot goes on under any load, and the log does not outgrow it.
+//! A piece waits for the batch that is being written, and not for the one after it. A long batch is followed by a piece of its length.
+//! So the snapshot continues under any load, and the log does not outgrow it.
 //!
 //! Not here: the pieces ([`super::snapshots`]).
 
@@ -48,7 +48,7 @@ pub(super) struct Turns {
 }
 
 impl Turns {
-    /// The next piece, if it may be written now. `batch` is the log's write under way.
+    /// The next piece, if it may be written now. `batch` is the log's write in flight.
     pub fn next_piece(&mut self, being_written: usize, batch: Option<OpId>, log_end: u64) -> Option<Piece> {
         let batches_bytes = self.log_end.map_or(0, |before| log_end.checked_sub(before).unwrap_or(log_end));
         if batch.is_some() || batches_bytes > 0 {

@@ -53,7 +53,7 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    /// Takes the end of such a read. A bad one ends the attempt.
+    /// Handles the completion of such a read. A bad one ends the attempt.
     #[cold]
     pub(super) fn reread_done(&mut self, now: LocalTime, result: &Result<DiskReply, DiskError>, out: &mut Effects<Self>) {
         let NodePhase::Running(running) = &mut self.phase else { return };

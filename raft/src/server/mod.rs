@@ -158,9 +158,9 @@ pub struct Shutdown {
     pub tasks_left: usize,
 }
 
-/// A running server. [`Self::shutdown`] ends it gracefully. Dropping it ends it at once: the node does nothing more.
-/// Another server may then be started on the same folder and address. That start waits for the disk operation under way. A command
-/// that is being applied goes on to its end, and only a shutdown waits for it.
+/// A running server. [`Self::shutdown`] ends it gracefully. Dropping it ends it at once: the node does nothing more. Another server
+/// may then be started on the same folder and address. That start waits for the disk operation in flight. A command that is being
+/// applied proceeds to its end, and only a shutdown waits for it.
 pub struct Server<S: StateMachine + Send + 'static, E: Env> {
     shared: Arc<SharedNode<S, E>>,
     /// Tasks for the listener, the handshakes and the requests of clients.
@@ -325,8 +325,8 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         self.shared.until_halted().await;
     }
 
-    /// Stops the server: it accepts no more requests, answers the accepted ones, and ends all tasks. If no task is left, the
-    /// state machine is dropped too. A leader hands over as a part of the first step, so that the others need no election timeout.
+    /// Stops the server: it accepts no more requests, answers the accepted ones, and ends all tasks. If no task is left, the state
+    /// machine is dropped too. A leader transfers leadership as a part of the first step, so that the others need no election timeout.
     ///
     /// Each of these three steps may take [`Limits::drain_ns`], even if a client, a peer or the disk is slow. A request
     /// without an answer by then is answered [`Reply::Unknown`].
@@ -364,7 +364,7 @@ impl<S: StateMachine + Send + 'static, E: Env> Server<S, E> {
         Shutdown { drained, tasks_left: live + usize::from(has_machine) }
     }
 
-    /// Answers the accepted requests, and hands the leadership over. Returns whether all were answered in time.
+    /// Answers the accepted requests, and transfers leadership. Returns whether all were answered in time.
     async fn drain(&self) -> bool {
         let (shared, env) = (&self.shared, &self.shared.env);
         let in_order = async {

@@ -1,4 +1,4 @@
-//! The body of a frame, which lies in sectors that each end with a stamp.
+//! The body of a frame, which is in sectors that each end with a stamp.
 //!
 //! Not here: the meaning of the body ([`super::reader`]).
 
@@ -8,7 +8,7 @@ use bytes::Bytes;
 
 use super::format::{FRAME_HEADER_BYTES, SECTOR_BYTES, SECTOR_ROOM_BYTES};
 
-/// The bytes of a frame behind its header, read piece by piece.
+/// The bytes of a frame after its header, read piece by piece.
 pub(super) enum Body<'a> {
     /// A copy without stamps. Pieces that are kept share its memory.
     Copied { bytes: Bytes, from: usize },
@@ -34,7 +34,7 @@ impl<'a> Body<'a> {
         Self::InPlace { stamped: Stamped { sectors, from: FRAME_HEADER_BYTES }, scratch: Vec::new() }
     }
 
-    /// A piece that stays readable while later pieces are read. It is copied, unless it lies in one sector.
+    /// A piece that stays readable while later pieces are read. It is copied, unless it is in one sector.
     pub(super) fn apart(&mut self, len: usize) -> Cow<'a, [u8]> {
         match self {
             Self::InPlace { stamped, .. } if len <= stamped.room() => Cow::Borrowed(stamped.side_by_side(len)),

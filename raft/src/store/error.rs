@@ -200,7 +200,7 @@ pub enum Fault {
     Chain {
         /// Checksum of the frame that it was written behind.
         found: u32,
-        /// Checksum of the frame that lies before it.
+        /// Checksum of the frame that is before it.
         expected: u32,
     },
     /// The lengths in the headers contradict each other, or exceed the limit of a frame.

@@ -1,9 +1,9 @@
 //! Reads entries back whose payloads are no longer in memory. It reads one piece of a segment at a time, in parallel with
 //! writes.
 //!
-//! A caller that needs one entry usually needs the next ones too. So the frames behind it are read as well, up to a limit.
-//! The same reader as at boot checks each frame. A damaged frame is read once more, because a read can go wrong on an
-//! intact medium. If the second read is damaged as well, the payloads are lost.
+//! A caller that needs one entry usually needs the next ones too. So the frames after it are read as well, up to a limit. The same
+//! reader as at boot checks each frame. A damaged frame is read once more, because a read can go wrong on an intact medium. If the
+//! second read is damaged as well, the payloads are lost.
 //!
 //! Not here: the places of entries ([`super::places`]), their use ([`crate::core::fetching`]).
 
@@ -21,7 +21,7 @@ pub(super) const WANTED_MAX: usize = 64;
 /// Upper limit of one read, unless a single frame is longer. An append carries as much by default.
 const READ_BYTES: u64 = 1 << 20;
 
-/// The entries to read back, and the read under way.
+/// The entries to read back, and the read in flight.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Fetch {
     wanted: VecDeque<LogId>,
@@ -31,7 +31,7 @@ pub(super) struct Fetch {
 #[derive(Clone, Debug)]
 struct Read {
     id: LogId,
-    /// The frame that holds the entry, and the frames behind it. Not empty.
+    /// The frame that holds the entry, and the frames after it. Not empty.
     places: Vec<Place>,
     is_repeated: bool,
 }
@@ -63,7 +63,7 @@ impl Fetch {
         self.in_flight.as_ref().map(|read| read.places[0].segment.file_name())
     }
 
-    /// The next read, if none is under way and a request waits. `last` is the last entry that was written.
+    /// The next read, if none is in flight and a request waits. `last` is the last entry that was written.
     pub(super) fn next(&mut self, places: &Places, last: LogIndex) -> Option<DiskOp> {
         while self.in_flight.is_none() {
             let id = self.wanted.pop_front()?;
@@ -98,8 +98,8 @@ impl Read {
         DiskOp::Read { file: first.segment.file_name(), offset, len: end - offset }
     }
 
-    /// The entries of these frames, always including the requested one. A frame behind the first may not be on the disk
-    /// yet. So bytes that are no frame end the list, and do not count as damage.
+    /// The entries of these frames, always including the requested one. A frame after the first may not be on the disk yet. So bytes
+    /// that are no frame end the list, and do not count as damage.
     fn decode(&self, bytes: &[u8]) -> Vec<StoredEntry> {
         let mut entries = Vec::new();
         for place in &self.places {
@@ -125,14 +125,13 @@ fn add(entries: &mut Vec<StoredEntry>, frame: Frame) {
             }
             Record::Intact(_) | Record::HardState(_) | Record::Purge { .. } | Record::Sealed { .. } => continue,
         };
-        // A truncation may lie in a frame without entries, and such a frame is not read here.
+        // A truncation may be in a frame without entries, and such a frame is not read here.
         cut_after(entries, stored.id.index.prev());
         entries.push(stored);
     }
 }
 
-/// Removes the entries behind `last`. Indexes ascend, so only the end of the list is checked. Usually there is nothing to
-/// remove.
+/// Removes the entries after `last`. Indexes ascend, so only the end of the list is checked. Usually there is nothing to remove.
 fn cut_after(entries: &mut Vec<StoredEntry>, last: LogIndex) {
     while entries.pop_if(|entry| entry.id.index > last).is_some() {}
 }

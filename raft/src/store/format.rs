@@ -1,8 +1,8 @@
 //! Version 1 of the write-ahead log: the layout of every byte. Pure functions over bytes.
 //!
-//! A log is a folder of *segments*, `wal-<base index>-<unique id>.log` with 16 lower-case hex digits each. The base index
-//! is the index behind the log's last entry when the segment was made. Unique ids ascend. Integers are little-endian,
-//! checksums are CRC-32C, reserved bytes are zero.
+//! A log is a folder of *segments*, `wal-<base index>-<unique id>.log` with 16 lower-case hex digits each. The base index is the index
+//! after the log's last entry when the segment was made. Unique ids ascend. Integers are little-endian, checksums are CRC-32C,
+//! reserved bytes are zero.
 //!
 //! ```text
 //! A segment is a sequence of sectors of 512 bytes:
@@ -75,8 +75,8 @@
 //! to it. A trailer with a second checksum over everything would add nothing. The checksum of a single record header only
 //! shows which one is damaged.
 //!
-//! *Identifiers lie apart from payloads*, each under checksums of their own. A damaged payload costs one entry's content,
-//! but not its term and index. The chain continues behind it.
+//! *Identifiers lie apart from payloads*, each under checksums of their own. A damaged payload costs one entry's content, but not its
+//! term and index. The chain continues after it.
 //!
 //! *A frame begins at a sector*, because a write must not touch a sector that holds acknowledged bytes. The power may fail
 //! while that sector is rewritten.
@@ -335,7 +335,7 @@ pub struct Cursor {
 }
 
 impl Cursor {
-    /// The place behind a file header.
+    /// The place after a file header.
     #[must_use]
     pub fn first(header: &FileHeader) -> Self {
         let seed = u32_at(&header.encode(), SECTOR_ROOM_BYTES);
@@ -357,7 +357,7 @@ impl Cursor {
         frame.chunks_exact_mut(SECTOR_BYTES).for_each(|sector| sector[SECTOR_ROOM_BYTES..].copy_from_slice(&stamp));
     }
 
-    /// The place behind a frame that begins here.
+    /// The place after a frame that begins here.
     #[must_use]
     pub fn behind(&self, frame_checksum: u32, frame_bytes: u64) -> Self {
         Self {
@@ -380,7 +380,7 @@ pub struct FrameHeader {
     pub records: u32,
     /// Bytes of all payloads together.
     pub payload_bytes: u64,
-    /// The last id whose value lies in this frame or before it.
+    /// The last id whose value is in this frame or before it.
     pub io: IoId,
     /// Checksum of all record headers.
     pub records_checksum: u32,

@@ -1,4 +1,4 @@
-//! Shows the content of a segment frame by frame, for people. It goes on behind damage, where a recovery would stop.
+//! Shows the content of a segment frame by frame, for people. It continues after damage, where a recovery would stop.
 //!
 //! A [`Walk`] keeps at most one frame in memory and judges nothing. A [`DryRun`](super::recovery::DryRun) tells what a boot
 //! would do with the folder.
@@ -31,7 +31,7 @@ pub enum Found {
 pub struct Place {
     /// Offset of its first byte.
     pub offset: u64,
-    /// Offset behind its last byte that is not zero, or offset of the next frame.
+    /// Offset after its last byte that is not zero, or offset of the next frame.
     pub end: u64,
     /// The defect of the frame that begins there.
     pub fault: Fault,
@@ -71,7 +71,7 @@ enum InspectPhase {
         reader: Reader,
         needed: u64,
     },
-    /// Searches for a frame behind a damaged place, sector by sector.
+    /// Searches for a frame after a damaged place, sector by sector.
     Searching {
         reader: Reader,
         place: Place,

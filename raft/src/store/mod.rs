@@ -183,10 +183,10 @@ pub struct Recovered {
     pub purged: LogId,
     /// The snapshot that has the purged entries, as the log names it. Earlier releases did not name it.
     pub published: Option<Box<SnapshotHeader>>,
-    /// The entries behind it. Only identifiers are in memory for damaged entries, and for the oldest ones if the cache is
-    /// too small. Damaged entries have intact identifiers, so the node still votes by them.
+    /// The entries after it. Only identifiers are in memory for damaged entries, and for the oldest ones if the cache is too small.
+    /// Damaged entries have intact identifiers, so the node still votes by them.
     pub log: LogView,
-    /// Bytes of an unfinished write behind the last whole frame. They were overwritten with zeros.
+    /// Bytes of an unfinished write after the last whole frame. They were overwritten with zeros.
     pub torn_bytes: u64,
     /// Number of frames that were read.
     pub frames: u64,

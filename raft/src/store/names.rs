@@ -96,8 +96,8 @@ pub fn reserve_name() -> FileName {
     RESERVE.unfinished_name()
 }
 
-/// Returns whether the name contains the beginning or the ending of a segment's name. One of them remains if a single byte
-/// changes, or if anything behind the beginning is cut off or added.
+/// Returns whether the name contains the beginning or the ending of a segment's name. One of them remains if a single byte changes, or
+/// if anything after the beginning is cut off or added.
 fn resembles_segment(name: &str) -> bool {
     let name = name.to_ascii_lowercase();
     ["wal", ".log", ".new"].iter().any(|part| name.contains(part))

@@ -1,7 +1,7 @@
 //! Writes payloads that the disk has lost, as other members still have them.
 //!
-//! A payload is never written over the damaged bytes. Identifiers may lie in the same sector, and a power loss could turn them
-//! into garbage. So the whole segment is written again, into a new file, which takes the old one's name when it is durable:
+//! A payload is never written over the damaged bytes. Identifiers may be in the same sector, and a power loss could turn them into
+//! garbage. So the whole segment is written again, into a new file, which takes the old one's name when it is durable:
 //!
 //! ```text
 //! read the segment, frame by frame, and fill in the payloads -> write the new file -> rename it -> sync the folder
@@ -66,9 +66,9 @@ struct Work {
     piece_bytes: u64,
     /// The new file's bytes: the header and whole frames.
     bytes: Vec<u8>,
-    /// The position behind them; `None` before the header was read.
+    /// The position after them; `None` before the header was read.
     reader: Option<Reader>,
-    /// Length of the read under way.
+    /// Length of the read in flight.
     asked: u64,
     file_bytes: u64,
     repaired: Vec<StoredEntry>,
@@ -107,7 +107,7 @@ impl Repairs {
         self.known.is_empty() && !self.is_in_flight()
     }
 
-    /// The next operation, if none is under way. `newest` is the segment that is being written.
+    /// The next operation, if none is in flight. `newest` is the segment that is being written.
     pub(super) fn next(&mut self, places: &Places, closed: &Segments, newest: SegmentId, piece_bytes: u64) -> Next {
         while let Some(index) = self.known.first_key_value().map(|(index, _)| *index)
             && !self.waits
@@ -129,8 +129,8 @@ impl Repairs {
         Next::Nothing
     }
 
-    /// Takes the end of an operation. Returns the next one, or entries: with the payloads that are on the disk again, or without
-    /// payloads if they stand in the way.
+    /// Handles the completion of an operation. Returns the next one, or entries: with the payloads that are on the disk again, or
+    /// without payloads if they stand in the way.
     pub(super) fn done(&mut self, result: Result<DiskReply, DiskError>, places: &Places) -> Result<DiskOp, Vec<StoredEntry>> {
         let mut work = match std::mem::take(&mut self.state) {
             State::Works(work) => work,
@@ -155,7 +155,7 @@ impl Repairs {
             }
             Err(Hopeless) => {
                 self.waits = true;
-                // Without a missing payload, the disk has failed or the damage lies elsewhere. No payload will help then.
+                // Without a missing payload, the disk has failed or the damage is elsewhere. No payload will help then.
                 let first = self.known.get(&work.index).map(|entry| entry.id).filter(|_| work.missing.is_empty());
                 let damaged = work.missing.into_iter().chain(first).map(|id| StoredEntry { id, payload: None }).collect();
                 if was_read || work.writes.is_none() {
@@ -193,7 +193,7 @@ impl Work {
         DiskOp::Read { file: self.segment.file_name(), offset: self.bytes.len() as u64, len }
     }
 
-    /// Takes the bytes behind the known ones. Returns the next operation; `None` if nothing must be written.
+    /// Takes the bytes after the known ones. Returns the next operation; `None` if nothing must be written.
     fn take(&mut self, mut bytes: &[u8], known: &BTreeMap<LogIndex, Entry>, places: &Places) -> Result<Option<DiskOp>, Hopeless> {
         let is_at_end = (bytes.len() as u64) < self.asked;
         let mut reader = match self.reader {

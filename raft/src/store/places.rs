@@ -1,7 +1,7 @@
 //! The places of entries on disk: for each index, the frame that holds its payload.
 //!
-//! Each frame with entries has one place, whatever their number. A frame that was shortened by a truncation keeps its place
-//! for the remaining entries. The entries behind them have the place of a later frame.
+//! Each frame with entries has one place, whatever their number. A frame that was shortened by a truncation keeps its place for the
+//! remaining entries. The entries after them have the place of a later frame.
 //!
 //! Not here: reading them (`fetch`).
 
@@ -54,7 +54,7 @@ struct FrameSpan {
 const _: () = assert!(size_of::<FrameSpan>() <= 32);
 
 impl Places {
-    /// Applies the values of a frame that lies at `place`.
+    /// Applies the values of a frame that is at `place`.
     pub fn note<'a>(&mut self, place: Place, items: impl Iterator<Item = &'a Persist>) {
         for item in items {
             match item {
@@ -69,7 +69,7 @@ impl Places {
         }
     }
 
-    /// Notes that an entry lies at a place. Its index must be behind all current entries.
+    /// Notes that an entry is at a place. Its index must be after all current entries.
     ///
     /// # Panics
     /// If the frame is longer than any frame can be.
@@ -108,8 +108,8 @@ impl Places {
         self.segments.len()
     }
 
-    /// The frames of an entry and of those behind it, as one piece of a file with at most `bytes_max` bytes. The first
-    /// frame is always included. Empty if the entry was not written or was purged.
+    /// The frames of an entry and of those after it, as one piece of a file with at most `bytes_max` bytes. The first frame is always
+    /// included. Empty if the entry was not written or was purged.
     #[must_use]
     pub fn run(&self, index: LogIndex, bytes_max: u64) -> Vec<Place> {
         let count = self.segments.partition_point(|segment| segment.holds_from(index));
@@ -130,7 +130,7 @@ impl Places {
 }
 
 impl Segment {
-    /// Returns whether an entry, if it was written at all, lies in this segment or a later one.
+    /// Returns whether an entry, if it was written at all, is in this segment or a later one.
     fn holds_from(&self, index: LogIndex) -> bool {
         self.frames.get(0).is_some_and(|frame| frame.first <= index)
     }

@@ -51,15 +51,14 @@ pub struct Reader {
 /// The result of reading at a reader's position.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// An intact frame. The reader has moved behind it.
+    /// An intact frame. The reader has moved after it.
     Complete(Frame),
     /// The frame needs more bytes. The reader has not moved.
     Incomplete {
         /// Number of bytes in total, counted from the position.
         needed: u64,
     },
-    /// A frame with intact identifiers and a damaged payload. The reader has not moved; [`Reader::skip`] moves it behind
-    /// the frame.
+    /// A frame with intact identifiers and a damaged payload. The reader has not moved; [`Reader::skip`] moves it after the frame.
     Damaged(Frame),
     /// Not a frame, or a frame whose identifiers are lost. The reader has not moved.
     Invalid(Invalid),
@@ -91,8 +90,8 @@ pub struct Frame {
 }
 
 impl Frame {
-    /// The bytes of the file that hold the payload of a record, by its position in the frame. The stamps of their sectors lie
-    /// between them. `None` if there is no payload, or [`Self::headers`] is empty.
+    /// The bytes of the file that hold the payload of a record, by its position in the frame. The stamps of their sectors are between
+    /// them. `None` if there is no payload, or [`Self::headers`] is empty.
     #[must_use]
     pub fn payload_place(&self, record: usize) -> Option<Range<u64>> {
         let bytes = u64::from(self.headers.get(record)?.payload_bytes);
@@ -187,7 +186,7 @@ pub struct Invalid {
 }
 
 impl Reader {
-    /// The position behind a file header.
+    /// The position after a file header.
     #[must_use]
     pub fn new(header: &FileHeader) -> Self {
         Self { at: Cursor::first(header) }
@@ -242,7 +241,7 @@ impl Reader {
         Some(header.io.boot)
     }
 
-    /// Moves behind the frame at the position.
+    /// Moves after the frame at the position.
     ///
     /// # Panics
     /// If the frame is not the one at the position.
@@ -251,8 +250,8 @@ impl Reader {
         self.at = self.at.behind(frame.checksum, frame.len);
     }
 
-    /// Returns whether a sector begins a frame that was written later than the frame that belongs at the position. The
-    /// sector may lie anywhere behind the position.
+    /// Returns whether a sector begins a frame that was written later than the frame that belongs at the position. The sector may be
+    /// anywhere after the position.
     #[must_use]
     pub fn is_later_frame(&self, sector: &[u8]) -> bool {
         self.at_later_frame(0, sector).is_some()

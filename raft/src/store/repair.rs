@@ -1,10 +1,10 @@
 //! Plans the changes that make a boot accept a refused folder, and tells what is lost by them.
 //!
-//! No data is invented. The planner sets files aside, gives a segment its original length back (in zeros), or ends the log
-//! behind its last intact frame. A dry run of the recovery checks each change on the folder *as it would be afterwards*.
-//! The search ends when one is accepted or nothing is left to try. So a plan is right because the recovery accepts it, not
-//! because the planner understands damage. Damage that many files may share (unknown files, lost lengths) needs no dry run
-//! per file, so the work grows only with the log.
+//! No data is invented. The planner sets files aside, gives a segment its original length back (in zeros), or ends the log after its
+//! last intact frame. A dry run of the recovery checks each change on the folder *as it would be afterwards*. The search ends when one
+//! is accepted or nothing is left to try. So a plan is right because the recovery accepts it, not because the planner understands
+//! damage. Damage that many files may share (unknown files, lost lengths) needs no dry run per file, so the work grows only with the
+//! log.
 //!
 //! *Losses.* A plan loses nothing if it only removes segments that the remaining chain does not need. If the log ends
 //! earlier than before, acknowledged entries and votes may be lost: [`Plan::discards`].
@@ -125,8 +125,7 @@ struct Attempt {
     effects: BTreeMap<FileName, FileChange>,
 }
 
-/// Attempts that wait. Among those that discard data, the newest keeps most of the log, because its damage lies furthest
-/// on.
+/// Attempts that wait. Among those that discard data, the newest keeps most of the log, because its damage is furthest on.
 #[derive(Clone, Debug, Default)]
 struct Others {
     harmless: Vec<Attempt>,
@@ -208,7 +207,7 @@ impl Planner {
         (planner, op)
     }
 
-    /// Takes the result of the operation under way.
+    /// Handles the result of the operation in flight.
     pub fn step(&mut self, reply: DiskReply) -> Next {
         let reply = match reply {
             DiskReply::Files(files) => {
@@ -327,7 +326,7 @@ impl Planner {
         (self.of_chain(file, |unique, this| unique <= this), false)
     }
 
-    /// Sets a segment and all behind it aside.
+    /// Sets a segment and all after it aside.
     fn without_tail(&self, file: &FileName) -> (Vec<Change>, bool) {
         (self.of_chain(file, |unique, this| unique >= this), true)
     }

@@ -36,7 +36,7 @@ pub struct Replay {
     pub(super) overwrites: bool,
     /// Upper limit of the payload bytes in memory. Beyond it, the oldest payloads are evicted.
     bytes_max: u64,
-    /// A summary of the entries behind the log's head, if entries are only counted.
+    /// A summary of the entries after the log's head, if entries are only counted.
     counted: Option<Counted>,
 }
 
@@ -78,7 +78,7 @@ impl Replay {
         self.counted.as_ref().map_or(&[], |counted| &counted.damaged)
     }
 
-    /// Returns whether an entry behind an index changes the members, if entries are only counted.
+    /// Returns whether an entry after an index changes the members, if entries are only counted.
     pub(super) fn changes_members_behind(&self, index: LogIndex) -> bool {
         self.counted.as_ref().is_some_and(|counted| counted.changes.last() > Some(&index))
     }
@@ -89,7 +89,7 @@ impl Replay {
         LogIndex(self.log.head().index.0 + self.count())
     }
 
-    /// Returns whether all entries behind the purged ones are known.
+    /// Returns whether all entries after the purged ones are known.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.log.head().index <= self.purged.index
@@ -102,7 +102,7 @@ impl Replay {
         here == (header.hard_state, header.purged, header.segment.base)
     }
 
-    /// Replays one frame, which lies at `place`. Calls `truncated` with the new last index after each truncation.
+    /// Replays one frame, which is at `place`. Calls `truncated` with the new last index after each truncation.
     ///
     /// # Errors
     /// If an entry does not follow the one before it.
@@ -161,8 +161,8 @@ impl Replay {
         Ok(())
     }
 
-    /// Adds the identifiers of `count` entries of one term, which lie at `place`. Returns whether the caller must keep the
-    /// entries; if not, they are only counted.
+    /// Adds the identifiers of `count` entries of one term, which are at `place`. Returns whether the caller must keep the entries; if
+    /// not, they are only counted.
     fn follows(&mut self, first: LogId, count: u64, place: Place) -> Result<bool, Fault> {
         let (found, expected) = (first.index, self.last().next());
         if found != expected {

@@ -1,7 +1,7 @@
 //! Begins a new cluster with the log of one member, after most members of the old cluster were lost for ever.
 //!
-//! The survivor's log is read by an ordinary recovery, whose few changes stay in memory. The ordinary store writes the new log:
-//! the newest snapshot, the entries behind it, and an entry of a higher term that makes the survivor the only voter.
+//! The survivor's log is read by an ordinary recovery, whose few changes stay in memory. The ordinary store writes the new log: the
+//! newest snapshot, the entries after it, and an entry of a higher term that makes the survivor the only voter.
 //!
 //! *All entries become committed.* A log does not record which of them the old cluster had committed. Without a quorum, nobody
 //! knows. Entries that the survivor had not got yet are lost, even if they were acknowledged to clients.
@@ -86,9 +86,9 @@ pub struct Survivor {
     changes: Changes,
     hard_state: HardState,
     log: LogView,
-    /// The newest whole snapshot that a start could use. The new log begins behind it.
+    /// The newest whole snapshot that a start could use. The new log begins after it.
     snapshot: Option<SnapshotHeader>,
-    /// The records behind the header in the note of a database, if that is the snapshot.
+    /// The records after the header in the note of a database, if that is the snapshot.
     note: Option<Bytes>,
     members: Option<Configuration>,
     /// The last entry that the new cluster gets.
@@ -289,7 +289,7 @@ pub(crate) fn begin_with_snapshot(
     Ok(store.persist(Persist::HardState(HardState { term: header.last.term.next(), vote: None }), new)?)
 }
 
-/// Lets a new log begin behind a copy of a snapshot, which names the log's owner as the only member.
+/// Lets a new log begin after a copy of a snapshot, which names the log's owner as the only member.
 fn take_snapshot_over(
     header: &SnapshotHeader,
     identity: Identity,
@@ -306,7 +306,7 @@ fn for_bootstrapper(header: &SnapshotHeader, Identity { cluster, me }: Identity)
     SnapshotHeader { cluster, members: Configuration::of_voters([me.node]).expect("one voter"), ..header.clone() }
 }
 
-/// The header in the note of a database, and the records behind it.
+/// The header in the note of a database, and the records after it.
 fn split_note(note: &Bytes) -> Option<(SnapshotHeader, Bytes)> {
     let mut records = Records::default();
     records.add_shared(note.clone());
@@ -314,7 +314,7 @@ fn split_note(note: &Bytes) -> Option<(SnapshotHeader, Bytes)> {
     Some((SnapshotHeader::decode(&first).ok()?, note.slice(RECORD_HEADER_BYTES + first.len()..)))
 }
 
-/// The last members that a log names behind an index.
+/// The last members that a log names after an index.
 fn members(log: &LogView, behind: LogIndex) -> Option<Configuration> {
     let named = log.iter().filter(|(id, _)| id.index > behind).filter_map(|(_, payload)| match payload {
         View::Ready(Payload::Configuration(members)) => Some(&**members),
@@ -371,7 +371,7 @@ impl Changes {
     }
 }
 
-/// Reads a snapshot, and passes each record behind its header on. Returns the header if the snapshot is whole.
+/// Reads a snapshot, and passes each record after its header on. Returns the header if the snapshot is whole.
 ///
 /// # Errors
 /// If a record is damaged or missing, or the header names another entry. Also the errors of `take`.
@@ -410,7 +410,7 @@ pub fn read_snapshot<E: From<SnapshotFault>>(
     }
 }
 
-/// Copies the records of a snapshot behind another header. The copy gets its name when it is durable.
+/// Copies the records of a snapshot after another header. The copy gets its name when it is durable.
 fn copy_snapshot(header: &SnapshotHeader, old: &mut Execute<'_>, new: &mut Execute<'_>) -> Result<(), RevivalError> {
     let (draft, mut offset) = (draft_name(header.last), 0);
     let mut execute = |op| new(&op).map_err(|error| StoreError::Disk { doing: "writing a snapshot", error });

@@ -171,7 +171,7 @@ mod tests {
             segments.close(name.into(), LogIndex(end));
         }
         assert_eq!([2, 3, 5, 6, 9].map(|through| purged(&segments, through)), [0, 1, 1, 2, 3]);
-        // The entries behind index 4 are no longer in these segments.
+        // The entries after index 4 are no longer in these segments.
         segments.truncate(LogIndex(4));
         assert_eq!([2, 3, 4].map(|through| purged(&segments, through)), [0, 1, 3]);
     }

@@ -1,9 +1,9 @@
-//! The file of a snapshot: its name, its first record, and the records behind it.
+//! The file of a snapshot: its name, its first record, and the records after it.
 //!
-//! A snapshot lies beside the log's segments, in `snap-<index>-<term>.data`, with 16 lower-case hex digits each. It gets this
-//! name when all of its bytes are durable. Before that it ends in `.draft`, or in `.part` if a leader sends it. A boot removes
-//! drafts, and keeps the part of a snapshot that has arrived. It renames whole ones to `.aside` and back, which makes their
-//! names durable. A file holds records only:
+//! A snapshot is stored beside the log's segments, in `snap-<index>-<term>.data`, with 16 lower-case hex digits each. It gets this
+//! name when all of its bytes are durable. Before that it ends in `.draft`, or in `.part` if a leader sends it. A boot removes drafts,
+//! and keeps the part of a snapshot that has arrived. It renames whole ones to `.aside` and back, which makes their names durable. A
+//! file holds records only:
 //!
 //! ```text
 //!      0  4  bytes of content
@@ -206,7 +206,7 @@ fn checksum(content: [&[u8]; 2]) -> u32 {
 pub struct Records {
     /// The first bytes of a record that reaches into the next piece.
     begun: Vec<u8>,
-    /// The bytes behind them that are not read yet.
+    /// The bytes after them that are not read yet.
     rest: Bytes,
     /// The next bytes that belong to skipped records.
     unwanted: u64,

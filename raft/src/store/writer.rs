@@ -33,7 +33,7 @@ pub struct FrameWriter {
 }
 
 impl FrameWriter {
-    /// Encodes the frame that belongs at the cursor, and moves the cursor behind it.
+    /// Encodes the frame that belongs at the cursor, and moves the cursor after it.
     ///
     /// `io` is the id of the last item.
     pub fn encode<'a, I>(&mut self, at: &mut Cursor, io: IoId, items: I) -> Bytes
@@ -60,7 +60,7 @@ impl FrameWriter {
         frame.into()
     }
 
-    /// Encodes the frame that records the purge of the log's head up to `through`, and moves the cursor behind it.
+    /// Encodes the frame that records the purge of the log's head up to `through`, and moves the cursor after it.
     pub fn encode_purge(&mut self, at: &mut Cursor, io: IoId, through: LogId) -> Bytes {
         self.encode_publication(at, io, through, &[])
     }
@@ -191,7 +191,7 @@ fn encode_alone(at: &mut Cursor, io: IoId, record: RecordHeader, payload: &[u8])
     frame.into()
 }
 
-/// Lays out a frame of one sector; returns the room behind the frame's header.
+/// Lays out a frame of one sector; returns the room after the frame's header.
 fn begin_one_sector(frame: &mut Vec<u8>, stamp: u32) -> &mut [u8] {
     frame.resize(SECTOR_BYTES, 0);
     let (room, last) = frame.split_at_mut(SECTOR_ROOM_BYTES);

@@ -19,8 +19,8 @@ use crate::late_snapshots::{append, hear};
 use crate::member::{Event, Member};
 use crate::snapshots::{is, leader, put, snapshots, value, write};
 
-/// Others take the rest of the disk. The member may halt once, and is started again, as service managers do. Without the room
-/// that it has set aside, it could not go on.
+/// Others take the rest of the disk. The member may halt once, and is started again, as service managers do. Without the room that it
+/// has set aside, it could not continue.
 fn goes_on_with_a_full_disk(snapshots: Snapshots) {
     let mut member = Member::new(1, 1, Kv::default());
     member.config.raft.log.segment_bytes = 8 << 10;

@@ -117,7 +117,7 @@ fn steady_reads_do_not_keep_a_handover_open() {
     assert!(group.members[0].events().contains(&Event::Replied(9, late)));
 }
 
-/// The order is under way while its time runs out.
+/// The order is in flight while its time runs out.
 #[test]
 fn an_old_order_is_worth_nothing() {
     let mut group = five();

@@ -1,4 +1,4 @@
-//! A node whose state machine works elsewhere goes on without it, and takes it back.
+//! A node whose state machine works elsewhere continues without it, and takes it back.
 //!
 //! Not here: the thread of a server (`tests/driver/server/slow_commands.rs`).
 

@@ -1,4 +1,4 @@
-//! A leader's snapshot that is whole at an odd moment: during a campaign, or behind a newer one that was lost.
+//! A leader's snapshot that is whole at an odd moment: during a campaign, or after a newer one that was lost.
 //!
 //! Not here: ordinary transfers (`snapshots.rs`).
 
@@ -68,7 +68,7 @@ fn core(member: &Member<Kv>) -> &Core {
     member.node.core().expect("it runs")
 }
 
-/// The leader dies behind the last part, and the disk takes its time.
+/// The leader dies after the last part, and the disk takes its time.
 fn campaign_before_it_is_whole(member: &mut Member<Kv>, snapshot: Body) {
     hear(member, snapshot);
     for _ in 0..99 {
@@ -98,7 +98,7 @@ fn a_node_that_has_lost_its_state_still_knows_the_changes_behind_an_older_snapsh
     assert_eq!(is_later, [false, true, true]);
 }
 
-/// The hashes before the lost snapshot are unknown while a damaged entry lies between.
+/// The hashes before the lost snapshot are unknown while a damaged entry is between.
 #[test]
 fn a_node_that_has_lost_its_state_takes_the_hash_of_an_older_snapshot() {
     let mut member = Member::new(1, 3, Kv::default());

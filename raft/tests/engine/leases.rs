@@ -1,4 +1,4 @@
-//! Reads that rely on a lease, and the promises behind it. Messages and disks are moved by hand.
+//! Reads that rely on a lease, and the promises after it. Messages and disks are moved by hand.
 
 use bytes::Bytes;
 use squall_raft::message::{Body, Envelope, Message};
@@ -65,7 +65,7 @@ fn a_voter_stays_bound_when_it_learns_of_a_higher_term() {
     assert!(group.members[1].sent.iter().any(|answer| matches!(answer.body, Body::Vote { granted: true })));
 }
 
-/// The order is still under way to node 3, which hears nothing else.
+/// The order is still in flight to node 3, which hears nothing else.
 #[test]
 fn a_leader_that_wanted_to_hand_over_has_no_lease_any_more() {
     let mut group = cluster(5);

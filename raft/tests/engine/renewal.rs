@@ -167,7 +167,7 @@ fn nobody_begins_a_new_life_beside_a_member_of_an_older_release() {
     assert_eq!(incarnation(&group), Incarnation(0));
 }
 
-/// The follower's log is from before the leader's present incarnation, and cannot grow before it is mended.
+/// The follower's log is from before the leader's present incarnation, and cannot grow before it is repaired.
 #[test]
 fn a_damaged_follower_asks_its_leader_by_the_name_that_it_hears() {
     let mut group = with_a_loss();

@@ -89,7 +89,7 @@ fn leader_that_refuses(machine: Kv) -> Member<Kv> {
     member
 }
 
-/// Commits two commands behind the session's entry. The state machine gives up a state of two parts.
+/// Commits two commands after the session's entry. The state machine gives up a state of two parts.
 fn reach_refused_state(member: &mut Member<Kv>) {
     for (sequence, key) in [(1, "a"), (2, "b")] {
         let command = Operation::Put { key: key.into(), value: key.into() }.encode();

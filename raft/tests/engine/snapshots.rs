@@ -1,6 +1,7 @@
 //! Snapshots of a single node: taking one on request, starting from it, and bad ones.
 //!
-//! Not here: a disk without room (`full_disk.rs`). The storm covers clusters, crashes and leaders that send snapshots (`sim/scenarios/snapshots`).
+//! Not here: a disk without room (`full_disk.rs`). The storm covers clusters, crashes and leaders that send snapshots
+//! (`sim/scenarios/snapshots`).
 
 use bytes::Bytes;
 use squall_raft::applier::command::Command;
@@ -110,7 +111,7 @@ fn a_state_machine_without_snapshots_keeps_its_log() {
     assert_eq!(member.node.core().expect("it runs").log().head(), LogId::default());
 }
 
-/// The log goes on in any case. A snapshot that was begun leaves nothing behind.
+/// The log continues in any case. A snapshot that was begun leaves nothing behind.
 #[test]
 fn a_snapshot_that_cannot_be_written_costs_nothing_else() {
     for failing in 0..3 {
@@ -323,7 +324,7 @@ fn part(last: LogId, file_bytes: u64, offset: u64, bytes: &'static [u8]) -> Mess
     Message { envelope, body: Body::Snapshot { part } }
 }
 
-/// The work under way after each disk operation, without repetitions: the bytes that are done, and all bytes.
+/// The work in flight after each disk operation, without repetitions: the bytes that are done, and all bytes.
 fn progress(member: &mut Member<Kv>) -> Vec<(Work, u64, Option<u64>)> {
     let mut seen = Vec::new();
     while member.disk_works_once() {

@@ -217,7 +217,7 @@ fn a_witness_asks_another_replica_if_one_does_not_take_over() {
     assert!(matches!(core(&group, 1).role(), Role::Leader(_)));
 }
 
-/// The replica that is left lacks the entries behind the damaged one.
+/// The replica that is left lacks the entries after the damaged one.
 #[test]
 fn a_damaged_witness_keeps_the_entries_behind_the_damage() {
     let mut group = with_witness();
@@ -235,7 +235,7 @@ fn a_damaged_witness_keeps_the_entries_behind_the_damage() {
     assert_eq!(group.told(1), b"-one--two-");
 }
 
-/// The last entry that the witness purges behind a new snapshot.
+/// The last entry that the witness purges after a new snapshot.
 fn purged(group: &mut Group, witness: usize) -> u64 {
     pass_ms(group, 200);
     assert!(matches!(answer(group, witness, Request::Snapshot), Reply::SnapshotTaken { .. }));

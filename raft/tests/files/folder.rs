@@ -241,7 +241,7 @@ fn after_a_failed_sync_none_succeeds() {
     assert_eq!(files.execute(&DiskOp::Read { file: other, offset: 0, len: 9 }), Ok(DiskReply::Bytes(Bytes::new())));
 }
 
-/// The node goes on after a snapshot or a repair has failed.
+/// The node continues after a snapshot or a repair has failed.
 #[cfg(target_os = "linux")]
 #[test]
 fn a_failed_sync_of_an_unfinished_file_costs_nothing_else() {
@@ -444,8 +444,8 @@ fn a_write_that_was_torn_is_wiped_out_and_what_was_synced_stays() {
     assert!(fs::read(&segment).unwrap() == torn);
 }
 
-/// Writes of many lengths, durable or not, aligned or not, overlapping or behind the end. They take different ways to the disk,
-/// but a read must always return the latest bytes.
+/// Writes of many lengths, durable or not, aligned or not, overlapping or after the end. They take different ways to the disk, but a
+/// read must always return the latest bytes.
 #[test]
 fn whatever_is_written_is_read_as_it_was_written_last() {
     const LENGTHS: [usize; 9] = [1, 512, 65_535, 65_536, 70_144, 100_000, 2 << 20, (2 << 20) + 512, 9 << 20];

@@ -4,8 +4,8 @@
 //! event, so that events at the same instant keep their order when others are removed. The sequence decides only between
 //! equal draws.
 //!
-//! Nearly all events are due within milliseconds. They lie in a wheel of buckets. Most buckets hold at most one event, so
-//! a bit scan finds the next event without comparisons. All other events, mainly timers, lie in a heap.
+//! Nearly all events are due within milliseconds. They are in a wheel of buckets. Most buckets hold at most one event, so a bit scan
+//! finds the next event without comparisons. All other events, mainly timers, are in a heap.
 //! Not here: the effects of events ([`crate::world`]).
 
 use std::cmp::Ordering;

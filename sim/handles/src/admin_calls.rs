@@ -1,6 +1,6 @@
-//! The orders that change no members. A machine carries each one out by a public call of its handle.
+//! The admin requests that change no members. A machine carries each one out by a public call of its handle.
 //!
-//! Not here: changes of the members ([`crate::operator`]).
+//! Not here: membership changes ([`crate::operator`]).
 
 use std::fmt;
 
@@ -14,7 +14,7 @@ use crate::service::Member;
 
 #[derive(Clone, Copy, Debug)]
 pub struct AdminCall {
-    /// The place in the plan of the fault that orders it.
+    /// The place in the plan of the fault that requests it.
     pub fault: u32,
     call: Call,
 }
@@ -27,7 +27,7 @@ enum Call {
     HandOverTo(NodeId),
 }
 
-/// Gives an order to a machine, or to the one that leads.
+/// Sends an admin request to a machine, or to the one that leads.
 pub(super) fn give(cx: &mut Cx<'_>, fault: u32, to: Option<u64>, order: &Order) {
     let Some(to) = to.or_else(|| cx.judge.roster.leader()) else { return };
     #[deny(clippy::wildcard_enum_match_arm)]

@@ -1,7 +1,7 @@
 //! Raft's checks for each cluster of a run, and the durability of promises. Violations name machines, and votes name members.
 //!
-//! A log may lie in a store of the user's, so no shadow follows its bytes. Instead, each start must bring back all that the member
-//! has promised before. Not here: the rules themselves ([`crate::systems::raft`]).
+//! A log may be in a store of the user's, so no shadow follows its bytes. Instead, each start must bring back all that the member has
+//! promised before. Not here: the rules themselves ([`crate::systems::raft`]).
 
 use squall_checkers::raft::Observation as Seen;
 use squall_checkers::violation::{Evidence, Property, Violation};

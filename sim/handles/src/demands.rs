@@ -1,10 +1,10 @@
 //! The demands on a healed deployment:
 //!
 //! * its main cluster has a leader;
-//! * each machine of the core that the operator wants there serves as a member, and catches up;
+//! * each machine of the healthy quorum that the operator wants there serves as a member, and catches up;
 //! * clients get answers again, and no operation stays open.
 //!
-//! Not here: the core (`run::phases::liveness`), and the operator's own demands ([`crate::operator`]).
+//! Not here: the healthy quorum (`run::phases::liveness`), and the operator's own demands ([`crate::operator`]).
 
 use squall_checkers::liveness::Demand;
 use squall_checkers::violation::{Property, Violation};
@@ -50,7 +50,7 @@ impl HandleHooks {
         let is_overdue = cx.now_ns() - cx.healing().at_ns >= bound_ns;
         let (unmet, what) = self.unmet(cx).unzip();
         if is_overdue && what.is_some() && (cx.healing().quorum.len() as u64) < cx.plan.nodes {
-            // A late change of the members may have left the quorum to machines that stay down.
+            // A late membership change may have left the quorum to machines that stay down.
             cx.quorum_or_end(self);
         }
         let violation =
@@ -144,7 +144,7 @@ pub(super) fn unserved(cx: &Cx<'_>, tries_min: [usize; 2]) -> Option<&'static st
 
 /// The sets of voters that may still decide in the main cluster, with machines in the place of members.
 ///
-/// A member without a machine gets a number behind all nodes. Other machines are learners, so that a core includes them.
+/// A member without a machine gets a number after all nodes. Other machines are learners, so that a healthy quorum includes them.
 pub(super) fn voters(cx: &Cx<'_>) -> Vec<Configuration> {
     let roster = &cx.judge.roster;
     let committed =

@@ -80,7 +80,7 @@ impl Hooks<Handles> for HandleHooks {
     }
 
     fn has_enough(&self, cx: &Cx<'_>, quorum: &[NodeId]) -> bool {
-        // A founding waits for all machines.
+        // A bootstrap waits for all machines.
         cx.judge.roster.of_main().any(|(_, seat)| seat.has_served) || quorum.len() as u64 == cx.plan.nodes
     }
 

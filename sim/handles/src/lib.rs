@@ -1,4 +1,5 @@
-//! The handle as a system under test. Each node of the world is a machine that starts a real [`Raft`](squall_raft::Raft) by its builder.
+//! The handle as a system under test. Each node of the world is a machine that starts a real [`Raft`](squall_raft::Raft) by its
+//! builder.
 //!
 //! One more node, the *outside*, hosts the cluster's clients and the operator. A plan chooses this system by its fault `Deploy`.
 //!
@@ -109,7 +110,7 @@ pub(crate) fn ignored(plan: &Plan) -> Vec<&'static str> {
     plan.engine.changed().into_iter().filter(|name| IGNORED.contains(name)).collect()
 }
 
-/// The node behind the last machine.
+/// The node after the last machine.
 pub(crate) const fn outside(plan: &Plan) -> NodeId {
     NodeId(plan.nodes + 1)
 }
@@ -157,7 +158,7 @@ impl System for Handles {
             )
         };
         let mut world = settings::world(&plan);
-        // A client of the plan is a task of the program that it asks, so no network lies between them.
+        // A client of the plan is a task of the program that it asks, so no network is between them.
         world.client_links = settings::client_links(&settings::calm(&plan.network));
         Ok(Setup {
             nodes: (1..=outside(&plan).0).map(node).collect(),

@@ -1,7 +1,7 @@
 //! The chance of a failure over the time of its run.
 //!
-//! A branch repeats the run up to an event, and goes on with other luck. Each fault that has not begun then happens with even
-//! odds. So the curve rises at each fault or mishap that the failure needs.
+//! A branch repeats the run up to an event, and continues with other luck. Each fault that has not begun then happens with even odds.
+//! So the curve rises at each fault or mishap that the failure needs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::run::record::course::Steering;
 const EVEN: u64 = 12;
 const FURTHER: usize = 16;
 
-/// By the number of an event: how many of the branches behind it fail for the same cause. `step` is called after each point.
+/// By the number of an event: how many of the branches after it fail for the same cause. `step` is called after each point.
 pub(crate) fn curve(
     system: &dyn AnySystem,
     (plan, how, failed): (&Arc<Plan>, How, &Probe),

@@ -1,8 +1,8 @@
 //! An exploration decides which runs come next, from the sums of all runs before.
 //!
-//! It goes on in generations. The base seed, the scenarios and the sums of earlier generations decide the runs of the next
-//! one. So neither the number of workers nor the order in which runs end can change a plan. A scenario whose runs lately
-//! showed something new gets more runs, and each scenario keeps a few. Not here: running ([`super::sweep`]), budgets and files.
+//! It continues in generations. The base seed, the scenarios and the sums of earlier generations decide the runs of the next one. So
+//! neither the number of workers nor the order in which runs end can change a plan. A scenario whose runs lately showed something new
+//! gets more runs, and each scenario keeps a few. Not here: running ([`super::sweep`]), budgets and files.
 
 use std::collections::BTreeSet;
 
@@ -39,7 +39,7 @@ const SEEDS_APART: u64 = 1_000_000_000;
 /// Seeds below this one are short enough to be typed.
 const FIRST_SEED_END: u64 = 1_000_000_000_000;
 
-/// The state of an exploration. Equal states go on in the same way.
+/// The state of an exploration. Equal states continue in the same way.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Exploration {
@@ -205,7 +205,8 @@ impl Exploration {
             Some((general, others + shares[general]))
         };
         if let (Some((bare, bare_runs)), Some((handles, handle_runs))) = (double(false), double(true)) {
-            // The general scenario gets every other missing run. The rest go round, and one with `swarm: true` gets three in each round.
+            // The general scenario gets every other missing run. The rest go round, and one with `swarm: true` gets three in each
+            // round.
             let is_other = |(at, scenario): &(usize, &Explored)| *at != handles && has_handles(&scenario.name);
             let turns = |(at, scenario): (usize, &Explored)| std::iter::repeat_n(at, if scenario.swarm { 3 } else { 1 });
             let mut others = self.scenarios.iter().enumerate().filter(is_other).flat_map(turns).cycle();

@@ -341,7 +341,7 @@ struct Parts {
     tallies: Vec<Tally>,
     /// The marks of a user's system that each scenario lists.
     listed_marks: Vec<Vec<String>>,
-    /// The marks of a user's system that were reached, each behind its scenario.
+    /// The marks of a user's system that were reached, each after its scenario.
     own_marks: BTreeSet<(usize, String)>,
     answers: Answers,
     /// By scenario.

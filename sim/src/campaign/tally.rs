@@ -16,7 +16,7 @@ pub const RUNS_FOR_MARKS: u64 = 20;
 /// The fewest plans with an optional fault that say something about it. In fewer plans it may just have been unlucky.
 const PLANNED_MIN: u64 = 10;
 
-/// At most one run of so many may be without a core.
+/// At most one run of so many may be without a healthy quorum.
 pub const UNAVAILABLE_ONE_IN: u64 = 10;
 
 /// The sums over a scenario's runs.
@@ -26,7 +26,7 @@ pub struct Tally {
     pub runs: u64,
     /// Runs that met the expectation.
     pub passed: u64,
-    /// Runs in which permanent faults left no core, though the scenario did not expect that. They neither passed nor failed.
+    /// Runs in which permanent faults left no healthy quorum, though the scenario did not expect that. They neither passed nor failed.
     pub unavailable: u64,
     /// Events. This field and the next ones are sums over all runs.
     pub events: u64,
@@ -179,7 +179,7 @@ impl Tally {
         self.excused = scenario.sometimes.iter().copied().filter(out_of_reach).collect();
     }
 
-    /// True if more than a tenth of the runs had no core, by more than chance explains. The scenario then proves little.
+    /// True if more than a tenth of the runs had no healthy quorum, by more than chance explains. The scenario then proves little.
     #[must_use]
     pub const fn is_rarely_available(&self) -> bool {
         self.runs >= RUNS_FOR_MARKS && vacuity::is_clearly_above_limit(self.unavailable, self.runs)

@@ -5,7 +5,7 @@
 use super::tally::{RUNS_FOR_MARKS, UNAVAILABLE_ONE_IN};
 use crate::run::account::Account;
 
-/// A search goes on until a scenario has this many runs. They miss a mark of one run in 50 with a chance of 2 in 10^9.
+/// A search continues until a scenario has this many runs. They miss a mark of one run in 50 with a chance of 2 in 10^9.
 pub(crate) const SEARCHED_RUNS_MAX: u64 = 1_000;
 
 /// One judgement is a false alarm with a chance below e^-16. A search makes at most seven, which stays below 1 in 10^6.

@@ -49,7 +49,7 @@ fn time(text: &str) -> Option<(u128, usize)> {
     Some((digits * unit_ns / 10_u128.checked_pow(decimals.len().try_into().ok()?)?, number.len() + unit.len()))
 }
 
-/// The times with which the checker of histories ends an operation, as in `, 925384302..1256976472)`, and the text behind them.
+/// The times with which the checker of histories ends an operation, as in `, 925384302..1256976472)`, and the text after them.
 fn interval(text: &str) -> Option<(String, &str)> {
     let (times, behind) = text.strip_prefix(", ")?.split_once(')')?;
     let (from, until) = times.split_once("..")?;
@@ -60,7 +60,7 @@ fn interval(text: &str) -> Option<(String, &str)> {
     Some((format!("{} to {}", seconds(from_ns.into()), seconds(until.parse().ok().filter(is_time)?.into())), behind))
 }
 
-/// The time behind [`BEFORE`], and the text behind it.
+/// The time after [`BEFORE`], and the text after it.
 fn instant(text: &str) -> Option<(u128, &str)> {
     let (ns, behind) = text.strip_prefix(BEFORE)?.split_once(' ')?;
     Some((ns.parse::<u64>().ok()?.into(), behind))

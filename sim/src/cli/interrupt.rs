@@ -19,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_millis(300);
 
 type Tell = Box<dyn FnOnce() + Send>;
 
-/// Tells [`until`] about Ctrl-C. `None` if no work is under way.
+/// Tells [`until`] about Ctrl-C. `None` if no work is in flight.
 static SUMS_UP: Mutex<Option<Tell>> = Mutex::new(None);
 
 /// Handles Ctrl-C from now on.

@@ -247,7 +247,7 @@ impl<M: Testable> Storm<M> {
         self
     }
 
-    /// Runs the tests, or the command behind the argument `squall`. It must be the `main` of a target with `harness = false`.
+    /// Runs the tests, or the command after the argument `squall`. It must be the `main` of a target with `harness = false`.
     ///
     /// # Panics
     /// Inside of a `#[test]`, which needs [`Self::test`].

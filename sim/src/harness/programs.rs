@@ -62,7 +62,7 @@ impl Programs {
         self
     }
 
-    /// Runs the tests, or the command behind the argument `squall`. It must be the `main` of a target with `harness = false`.
+    /// Runs the tests, or the command after the argument `squall`. It must be the `main` of a target with `harness = false`.
     #[must_use]
     #[track_caller]
     pub fn main(self) -> ExitCode {

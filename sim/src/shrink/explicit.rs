@@ -15,7 +15,7 @@ pub(super) const SOURCES: [fn(&Plan, &Chronicle) -> Option<Plan>; 2] = [messages
 /// The most mishaps that are tried.
 const MISHAPS_MAX: usize = 500;
 
-/// Names the nodes of targets that are drawn, and the places of a drawn change of the members.
+/// Names the nodes of targets that are drawn, and the places of a drawn membership change.
 pub(super) fn targets(best: &FailingRun) -> Vec<Edit> {
     let is_drawn = |who: &Target| !matches!(who, Target::Node(_) | Target::Leader | Target::Met | Target::Others);
     let nodes = best.plan.nodes;

@@ -3,8 +3,8 @@
 //! A pass tries a list of edits, and keeps each one after which the run still fails. Nearly every edit shifts the timing of all
 //! later events, so a plan that passes gets more tries with other luck. Their number grows whenever a round has gained nothing.
 //!
-//! This file has the order of the passes. `search` runs candidates. The others make edits: `halves`, `removals`, `times`, `simpler`, and
-//! `explicit`, which turns chance into faults. Not here: records and progress (`cli::shrink`).
+//! This file has the order of the passes. `search` runs candidates. The others make edits: `halves`, `removals`, `times`, `simpler`,
+//! and `explicit`, which turns chance into faults. Not here: records and progress (`cli::shrink`).
 
 mod explicit;
 mod halves;

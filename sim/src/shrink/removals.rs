@@ -6,7 +6,7 @@ use super::{Edit, FailingRun, edit};
 use crate::plan::{Client, Operation, Pace, Plan, When};
 use crate::scenario::{Cut, Nanos, Range, Target, What, Whose};
 
-/// The time behind a failure that stays in the safety phase, so that it may come a little later.
+/// The time after a failure that stays in the safety phase, so that it may come a little later.
 const SLACK: Nanos = Nanos::ms(500);
 
 /// Removes what the run has never begun: operations, faults, and the rest of the safety phase.

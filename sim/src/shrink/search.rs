@@ -41,7 +41,7 @@ pub(crate) struct Search<'a> {
     pub best: FailingRun,
     /// Gets each better plan.
     pub found: &'a (dyn Fn(&FailingRun) + Sync),
-    /// Gets the cost of each run, and returns whether to go on.
+    /// Gets the cost of each run, and returns whether to continue.
     pub spent: &'a (dyn Fn(u64) -> bool + Sync),
 }
 

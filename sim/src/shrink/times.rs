@@ -44,7 +44,7 @@ pub(super) fn of_operations(best: &FailingRun) -> Vec<Edit> {
     })]
 }
 
-/// Removes faults behind the safety phase, and lets longer ones end with it.
+/// Removes faults after the safety phase, and lets longer ones end with it.
 pub(super) fn fit_into_phase(plan: &mut Plan) {
     plan.faults.retain_mut(|fault| {
         let start_ns = *start(fault);
@@ -184,7 +184,7 @@ pub(super) fn rounded(best: &FailingRun) -> Vec<Edit> {
     edits
 }
 
-/// Ends the safety phase at a round time behind the failure, and leaves out the ends of faults that the run does not reach.
+/// Ends the safety phase at a round time after the failure, and leaves out the ends of faults that the run does not reach.
 pub(super) fn end_of_phase(best: &FailingRun) -> Vec<Edit> {
     let end_ns = best.probe.failed_at_ns;
     let mut edits = each_struck(best, move |fault, struck| {

@@ -14,7 +14,7 @@ fn is_located(line: &str, file: &str) -> bool {
     place && message.starts_with(" found ") && message.contains(", expected ")
 }
 
-/// Files that `run`, `replay` and `lint` must refuse, each with the message behind its name.
+/// Files that `run`, `replay` and `lint` must refuse, each with the message after its name.
 #[test]
 fn a_bad_scenario_is_refused_with_its_place() {
     let folder = Folder::new("bad-scenarios");

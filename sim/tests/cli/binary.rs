@@ -25,7 +25,7 @@ fn found(bytes: &[u8]) -> Vec<&'static str> {
     // Most strings are names of symbols. They have no space, unlike descriptions and prose.
     for run in strings(bytes).filter(|run| run.contains(' ')) {
         found.extend(descriptions.iter().filter(|text| run.contains(**text)));
-        // An id counts only behind a space, as in prose. Three characters alone occur by chance.
+        // An id counts only after a space, as in prose. Three characters alone occur by chance.
         found.extend(ids.iter().filter(|id| run.match_indices(**id).any(|(at, _)| is_word(run, at, id.len()))));
     }
     found.sort_unstable();

@@ -1,4 +1,4 @@
-//! `squall hunt`: budgets, a state file to go on from, shards, and causes.
+//! `squall hunt`: budgets, a state file to continue from, shards, and causes.
 //!
 //! Not here: the choice of runs (`exploration.rs` in the library), and hunts of mutants (`hunts.rs`).
 

@@ -282,8 +282,8 @@ fn state(server: &Server<Kv, Native>) -> Option<(LogIndex, u64)> {
     server.inspect(|node| node.applier().map(|applier| (applier.applied(), Applier::digest(applier))))
 }
 
-/// Two of three members are lost. The third one goes on as a new cluster, and gets a new member. One of the lost members
-/// returns after that.
+/// Two of three members are lost. The third one continues as a new cluster, and gets a new member. One of the lost members returns
+/// after that.
 async fn a_cluster_is_revived(test: &str, snapshot_entries: u64) {
     let (folder, peers) = (Folder::new(test), addresses());
     let path = |node: &str| folder.path(node);

@@ -292,7 +292,7 @@ fn a_boot_number_that_is_missing_or_damaged_or_too_small_is_replaced() {
     }
 }
 
-/// If there is another volume, the log lies there. On Linux, this is one in memory.
+/// If there is another volume, the log is stored there. On Linux, this is one in memory.
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the folder of this process, and of no other")]
 fn a_log_on_a_volume_of_its_own_is_repaired() {

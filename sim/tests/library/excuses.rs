@@ -1,4 +1,4 @@
-//! The boundaries of the fault model. For each excuse, one planted bug passes just inside of it, and fails just outside.
+//! The boundaries of the fault model. For each excuse, one mutant passes just inside of it, and fails just outside.
 //!
 //! A bug is planted behind the back of the faults: the arena harms a node unseen, or the judge hears a forged event.
 

@@ -1,7 +1,7 @@
 //! Permanent faults: the remaining nodes must make progress, a lack of progress must be found, and the switches against such
 //! faults must be necessary. Outages: a healthy quorum must also answer writes while faults happen.
 //!
-//! Not here: the choice of the core (`run/clique.rs`), the bundled scenarios themselves (`scenarios.rs`).
+//! Not here: the choice of the healthy quorum (`run/clique.rs`), the bundled scenarios themselves (`scenarios.rs`).
 
 #![cfg(not(feature = "unordered"))] // With planted nondeterminism, every verdict is `Nondeterminism`.
 

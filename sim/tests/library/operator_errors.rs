@@ -1,4 +1,4 @@
-//! The atlas holds back a slip that nobody can notice, and the judges see the loss that it would cause.
+//! The atlas holds back an operator error that nobody can notice, and the judges see the loss that it would cause.
 
 use std::sync::Arc;
 

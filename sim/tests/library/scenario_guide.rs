@@ -40,7 +40,7 @@ fn blocks(language: &str) -> Vec<(String, String)> {
     blocks
 }
 
-/// The cells of the first table behind each line that starts with `behind`. A header finds all parts of a split table.
+/// The cells of the first table after each line that starts with `behind`. A header finds all parts of a split table.
 fn table(behind: &str) -> Vec<Vec<String>> {
     let mut cells: Vec<Vec<String>> = Vec::new();
     for (_, page) in PAGES {

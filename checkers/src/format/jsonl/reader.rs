@@ -188,7 +188,7 @@ impl LineReader<'_> {
     }
 }
 
-/// Checks that each client has one operation at a time. After an unknown outcome it may go on at once.
+/// Checks that each client has one operation at a time. After an unknown outcome it may continue at once.
 fn one_after_the_other(operations: &mut dyn Operations, times: &Times) -> Result<(), Misplaced> {
     let mut last: Lookup<u64, Option<(u64, u64, usize)>> = Lookup::default();
     for (operation, line) in (0..).map_while(|place| operations.ended(place)) {

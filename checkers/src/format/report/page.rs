@@ -53,7 +53,7 @@ struct HistoryJson<'a> {
 /// Id, client, key, invocation, return, outcome (0 answered, 1 failed, 2 unknown), true for a read, line, call.
 type Row = (String, String, usize, u64, u64, u8, bool, usize, String);
 
-/// Action, actor, details, start, end (`None` if it went on), line.
+/// Action, actor, details, start, end (`None` if it continued), line.
 type FaultBand = (String, String, String, u64, Option<u64>, usize);
 
 /// The explanation, with places instead of ids.

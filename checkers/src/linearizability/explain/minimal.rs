@@ -1,8 +1,7 @@
 //! Finds a minimal sufficient set among candidates that suffice together.
 //!
-//! The last candidate of the shortest sufficient list is needed. The search goes on with the candidates before it. Each
-//! needed candidate takes about as many questions as the list can be halved, so it is found among a hundred thousand,
-//! whatever its position.
+//! The last candidate of the shortest sufficient list is needed. The search continues with the candidates before it. Each needed
+//! candidate takes about as many questions as the list can be halved, so it is found among a hundred thousand, whatever its position.
 //!
 //! Not here: the meaning of sufficient (`core`, `sources`).
 

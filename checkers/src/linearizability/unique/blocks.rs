@@ -1,8 +1,8 @@
 //! Blocks of operations that must come in one piece, their zones, and the order of the blocks.
 //!
-//! The zone of a block reaches from its first return to its last invocation. If the return is first, the block must last
-//! for the whole zone, so no two such zones may overlap. Otherwise the whole block can happen at one moment in between,
-//! which must lie outside of those zones.
+//! The zone of a block reaches from its first return to its last invocation. If the return is first, the block must last for the whole
+//! zone, so no two such zones may overlap. Otherwise the whole block can happen at one moment in between, which must be outside of
+//! those zones.
 //!
 //! All results are for the history of the first `end` events. Operations that return later may have taken
 //! effect, but need not have.

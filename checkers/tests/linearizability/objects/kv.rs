@@ -1,4 +1,4 @@
-//! A key-value pair as a number: the bytes of the value behind a leading 1, so that absent and empty differ.
+//! A key-value pair as a number: the bytes of the value after a leading 1, so that absent and empty differ.
 
 use super::{Drawn, Object, place};
 use crate::linearizability::generate::{Random, bytes};
@@ -7,7 +7,7 @@ use squall_checkers::model::kv::{Input, Kv, Output};
 
 pub struct KvObject;
 
-/// A value: 0 if absent, otherwise its bytes behind a leading 1.
+/// A value: 0 if absent, otherwise its bytes after a leading 1.
 type Packed = u128;
 
 fn run(old: Packed, input: &Input) -> (Packed, Output) {

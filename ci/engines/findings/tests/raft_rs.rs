@@ -278,7 +278,7 @@ fn r12_a_late_answer_of_a_removed_node_counts_for_its_empty_successor() {
 fn r13_the_last_voter_never_learns_that_the_other_one_is_removed_if_its_term_is_higher() {
     let elects = |has_higher_term: bool| {
         let mut cluster = Cluster::led(2, |id| Config { pre_vote: true, ..Config::new(id) });
-        // Node 2 gets the removal of node 1, but neither its commit nor the entry behind it.
+        // Node 2 gets the removal of node 1, but neither its commit nor the entry after it.
         cluster.change(ConfChangeType::RemoveNode, 1);
         cluster.propose(1, |message| message.to == 2 && (message.commit > 1 || message.index > 1));
         if has_higher_term {

@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 use crate::runtime::Runtime;
 use crate::{Raft, Types, io, may_trigger};
 
-/// A request or an answer, behind the drawn number of its call.
+/// A request or an answer, after the drawn number of its call.
 #[derive(Clone)]
 pub struct Letter(pub u64, pub Body);
 
@@ -29,7 +29,8 @@ pub enum Body {
     Vote(VoteResponse<u64>),
     Snapshot(InstallSnapshotRequest<Types>),
     SnapshotAck(Result<openraft::Vote<u64>, InstallSnapshotError>),
-    /// openraft 0.9 leaves reads at followers and handovers to the application, which needs the following messages for them.
+    /// openraft 0.9 leaves reads at followers and leadership transfers to the application, which needs the following messages for
+    /// them.
     RequestReadIndex,
     ReadIndex(Option<u64>),
     TakeOver,

@@ -61,7 +61,7 @@ async fn work() {
 
 impl RaftLogReader<Types> for Storage {
     async fn try_get_log_entries<R: RangeBounds<u64>>(&mut self, range: R) -> Stored<Vec<Entry>> {
-        // Some reads miss the cache, and other tasks go on meanwhile.
+        // Some reads miss the cache, and other tasks continue meanwhile.
         if io(|io| io.random().is_multiple_of(64)) {
             tasks::sleep(Duration::from_micros(io(|io| io.random()) % 2_000)).await;
         }

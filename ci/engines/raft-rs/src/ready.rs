@@ -50,7 +50,7 @@ impl Node {
         if let Some(hard) = ready.hs() {
             self.raw.mut_store().hard = hard.clone();
         }
-        // The commit index must be durable before an entry has a lasting effect. Only a change of the members has one.
+        // The commit index must be durable before an entry has a lasting effect. Only a membership change has one.
         let has_change = ready.committed_entries().iter().any(|entry| entry.entry_type != EntryType::EntryNormal);
         if ready.must_sync() || has_change {
             self.write(snapshot.as_ref().map(|snapshot| (snapshot, WHOLE_LOG)), ready.take_entries(), io);

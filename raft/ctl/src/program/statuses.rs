@@ -42,7 +42,7 @@ pub(super) fn own_address(status: &Status) -> Option<&str> {
     status.member(status.id)?.address.as_deref()
 }
 
-/// Returns whether two nodes come from one founding. Older releases tell no origin, but two working clusters share no member.
+/// Returns whether two nodes come from one bootstrap. Older releases tell no origin, but two working clusters share no member.
 pub(super) fn is_one_cluster(one: &Status, other: &Status) -> bool {
     let works = |status: &Status| status.leader.is_some() && status.member(status.id).is_some();
     let shares_members = || !works(one) || !works(other) || one.members.iter().any(|member| other.member(member.id).is_some());
@@ -119,7 +119,7 @@ impl Statuses {
         }
     }
 
-    /// Takes the answers of all addresses of one name.
+    /// Handles the answers of all addresses of one name.
     pub fn note(&mut self, name: &str, answers: Vec<(String, Result<Status, Failure>)>) {
         let is_silent = answers.iter().all(|(_, status)| status.is_err());
         for (at, status) in answers {

@@ -14,7 +14,7 @@ pub(crate) fn about(path: &Path) -> impl FnOnce(io::Error) -> Refused {
     move |error| Refused(format!("{}: {error}", shell::quoted(path)))
 }
 
-/// Prints to standard output and ignores errors, because a repair must go on even if its output fails.
+/// Prints to standard output and ignores errors, because a repair must continue even if its output fails.
 pub(super) fn say(text: &str) {
     let _ = io::stdout().lock().write_all(shown::text(format_args!("{text}")).as_bytes());
 }

@@ -179,7 +179,7 @@ pub(super) fn look(place: &Place) -> Result<Result<Diagnosis, StoreError>, Refus
     let named = list(&mut disk)?.iter().map(|(file, _)| around::boot_of(file)).max();
     let mut folder_repairs = around::folder_repairs(place, planner.last_boot().0.max(named.unwrap_or(0)));
     if folder_repairs.iter().any(|folder_repair| matches!(folder_repair.what, What::LastBoot(_))) {
-        // The segments behind the damage may show a later boot number.
+        // The segments after the damage may show a later boot number.
         folder_repairs = around::folder_repairs(place, survey::survey(place, |_, _| Ok(()))?.greatest_boot);
     }
     Ok(Ok(Diagnosis { folder_repairs, plan }))

@@ -46,7 +46,7 @@ pub(super) struct Survey {
     pub boot: BootJson,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub commit_log: Option<Records>,
-    /// The greatest boot number that the log shows, including the part behind damage.
+    /// The greatest boot number that the log shows, including the part after damage.
     #[serde(skip)]
     pub greatest_boot: u32,
 }
@@ -101,7 +101,7 @@ pub(super) struct SegmentJson {
     pub damaged: u64,
     /// Frames with such payloads that were not written to their ends. They are torn writes if nothing follows.
     pub unwritten_frames: u64,
-    /// Offset behind the last frame.
+    /// Offset after the last frame.
     pub end: u64,
     /// Pieces that are neither frames nor all zeros.
     pub pieces: Vec<PieceJson>,
@@ -124,8 +124,8 @@ pub(super) struct PieceJson {
 pub(super) struct OtherJson {
     pub file: String,
     pub bytes: u64,
-    /// `unfinished` for a segment that was never complete, `reserve` for room that is set aside, `foreign` for one that a boot ignores beside segments,
-    /// `snapshot`, `damaged_snapshot`, or `unknown`.
+    /// `unfinished` for a segment that was never complete, `reserve` for room that is set aside, `foreign` for one that a boot ignores
+    /// beside segments, `snapshot`, `damaged_snapshot`, or `unknown`.
     pub what: &'static str,
 }
 

@@ -242,7 +242,7 @@ fn read(path: &Path, offset: u64, len: usize) -> Result<Vec<u8>, Refused> {
     read().map_err(messages::about(path))
 }
 
-/// The offset behind the file's last byte that is not zero. Only bytes at `from` or later count; `from` if there is none.
+/// The offset after the file's last byte that is not zero. Only bytes at `from` or later count; `from` if there is none.
 fn end_of_bytes(path: &Path, from: u64) -> Result<u64, Refused> {
     let (mut at, mut end) = (from, from);
     loop {

@@ -1,6 +1,6 @@
 //! All kept versions of all keys, in the order in which they were written.
 //!
-//! Watches and compactions walk this order. It lies in chunks that a snapshot shares with the store, so taking one copies no item.
+//! Watches and compactions walk this order. It is in chunks that a snapshot shares with the store, so taking one copies no item.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::item::{Item, Revision};
 
-/// A chunk ends behind so many bytes.
+/// A chunk ends after so many bytes.
 const CHUNK_BYTES: u64 = 128 << 10;
 
 /// A revision, and the number of an event in it.
@@ -36,7 +36,7 @@ struct Chunk {
 pub(super) struct Chunks(BTreeMap<Position, Chunk>);
 
 impl Chunks {
-    /// Adds a version behind all others.
+    /// Adds a version after all others.
     pub fn push(&mut self, version: Arc<Version>) {
         let last = self.0.last_key_value().filter(|(_, last)| last.bytes < CHUNK_BYTES);
         let chunk = self.0.entry(last.map_or(version.position(), |(first, _)| *first)).or_default();
@@ -60,7 +60,7 @@ impl Chunks {
         }
     }
 
-    /// The versions at a position and behind it.
+    /// The versions at a position and after it.
     pub fn from(&self, position: Position) -> impl Iterator<Item = &Arc<Version>> {
         let first = self.0.range(..=position).next_back().map_or(position, |(first, _)| *first);
         self.0.range(first..).flat_map(move |(_, Chunk { versions, .. })| {

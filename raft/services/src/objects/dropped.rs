@@ -82,7 +82,7 @@ impl Remains {
     }
 }
 
-/// Cuts the keys between those neighbours that share the shortest prefixes, because other keys most likely lie there.
+/// Cuts the keys between those neighbours that share the shortest prefixes, because other keys most likely be there.
 fn ranges_around(mut keys: Vec<Bytes>) -> Vec<Keys> {
     keys.sort();
     let mut gaps = Vec::from_iter((1..keys.len()).map(|at| (shared_length(&keys[at - 1], &keys[at]), at)));

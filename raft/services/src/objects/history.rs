@@ -43,7 +43,7 @@ impl Default for History {
 }
 
 impl History {
-    /// Adds a version behind all others, and returns the one that it replaces.
+    /// Adds a version after all others, and returns the one that it replaces.
     pub fn push(&mut self, version: Arc<Version>) -> Option<Arc<Version>> {
         let item = &version.0;
         // Most keys have one version, and a growing queue would begin with room for four.
@@ -87,7 +87,7 @@ impl History {
         Some(found)
     }
 
-    /// The items of some keys at a revision that is kept. `None` includes the transaction under way.
+    /// The items of some keys at a revision that is kept. `None` includes the transaction in flight.
     pub fn range(&self, keys: &Keys, revision: Option<Revision>) -> impl DoubleEndedIterator<Item = &Item> {
         let revision = revision.unwrap_or(Revision(u64::MAX));
         self.by_key.range::<[u8], _>(keys.bounds()).filter_map(move |(_, versions)| item_at(versions, revision))
@@ -132,7 +132,7 @@ impl History {
         (Arc::clone(passed), replaced)
     }
 
-    /// Goes on at a later revision. No read and no watch gets across the gap.
+    /// Continues at a later revision. No read and no watch gets across the gap.
     pub fn jump_to(&mut self, revision: Revision) {
         self.revision = revision;
         self.compact(revision);

@@ -14,7 +14,7 @@ use super::limits::ITEM_BYTES;
 pub struct Revision(pub u64);
 
 impl Revision {
-    /// The revision behind this one.
+    /// The revision after this one.
     #[must_use]
     pub const fn next(self) -> Self {
         Self(self.0.saturating_add(1))

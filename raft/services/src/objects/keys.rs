@@ -13,7 +13,7 @@ pub enum Keys {
     One(Bytes),
     /// The keys from the first one up to the second one, without that.
     Between(Bytes, Bytes),
-    /// This key and all behind it.
+    /// This key and all after it.
     From(Bytes),
 }
 

@@ -3,7 +3,7 @@
 //! Each grant and each renewal gives its lease a new *stamp*. A member that has seen a stamp for a whole time to live asks for
 //! the expiry of that stamp ([`super::expiry`]). The request has no effect if a renewal has come before it in the log.
 //!
-//! The leases have a clock that only commands advance. The first tick behind a stamp gives the lease its end by that clock.
+//! The leases have a clock that only commands advance. The first tick after a stamp gives the lease its end by that clock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -18,7 +18,7 @@ pub const TXN_OPS_MAX: u64 = 1_024;
 /// The largest transaction. Each condition and operation counts as an item.
 pub const TXN_BYTES_MAX: u64 = 960 << 10;
 
-/// The items in the answer to one transaction. Its ranges end behind that, and say that there are more.
+/// The items in the answer to one transaction. Its ranges end after that, and say that there are more.
 pub const ANSWER_BYTES_MAX: u64 = 2 << 20;
 
 /// An item counts as its key, its value and so many bytes, which is about the memory that it takes beside them.

@@ -19,13 +19,13 @@ use super::item::{Event, Item, Revision};
 use super::keys::Keys;
 use crate::mutants::mutant;
 
-/// A page of a watch ends behind so many bytes of events.
+/// A page of a watch ends after so many bytes of events.
 const PAGE_BYTES: u64 = 256 << 10;
 
 /// It also ends when so many events were looked at, because commands wait meanwhile.
 const PAGE_LOOKS: u64 = 4_096;
 
-/// All pages of one answer together end behind so many times that.
+/// All pages of one answer together end after so many times that.
 const PAGES_AT_ONCE: u64 = 16;
 
 /// The most events, and the most bytes of their keys, for which the touched keys are listed.
@@ -41,7 +41,7 @@ pub struct Want {
     pub with_previous: bool,
 }
 
-/// Some events for a watch. The last revision goes on in the next page if `next` lies within it.
+/// Some events for a watch. The last revision continues in the next page if `next` is within it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct Page {

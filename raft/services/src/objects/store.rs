@@ -215,7 +215,7 @@ impl<E: Env> Store<E> {
         self.txn(Txn::new().then(op)).await?.outcomes.pop().ok_or_else(other_answer)
     }
 
-    /// The changes of some keys from a revision on, which may lie in the future.
+    /// The changes of some keys from a revision on, which may be in the future.
     #[must_use]
     pub fn watch(&self, keys: impl Into<Keys>, from: Revision) -> Watch<E> {
         Watch::new(Arc::clone(&self.pump), keys.into(), from, false)

@@ -158,7 +158,7 @@ impl Objects {
         replaced
     }
 
-    /// The revision that includes the changes under way.
+    /// The revision that includes the changes in flight.
     fn newest(&self) -> Revision {
         self.history.chunks.last().map_or(self.history.revision, |(revision, _)| revision.max(self.history.revision))
     }
@@ -171,7 +171,7 @@ impl Objects {
         self.commit()
     }
 
-    /// Ends the changes under way, compacts by the settings, and returns the revision.
+    /// Ends the changes in flight, compacts by the settings, and returns the revision.
     pub(super) fn commit(&mut self) -> Revision {
         self.history.revision = self.newest();
         let (history, settings) = (&mut self.history, self.settings);

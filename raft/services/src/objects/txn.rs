@@ -104,7 +104,7 @@ impl Txn {
     }
 }
 
-/// A bound may be one byte longer than a key, so that a range can begin behind any key.
+/// A bound may be one byte longer than a key, so that a range can begin after any key.
 pub(super) fn check_keys(keys: &Keys) -> Result<(), Error> {
     let (longest, limit) = match keys {
         Keys::One(key) => (key.len(), KEY_BYTES_MAX),

@@ -22,16 +22,16 @@ use crate::mutants::mutant;
 
 /// The changes of some keys, in the order of their revisions. It misses and repeats none, and waits while no member can be reached.
 ///
-/// As a [`Stream`], it ends behind its first error.
+/// As a [`Stream`], it ends after its first error.
 pub struct Watch<E: Env = Standard> {
     pump: Arc<Pump<E>>,
-    /// The want that is under way.
+    /// The want that is in flight.
     want: Want,
     coming: Result<oneshot::Receiver<Delivered>, Error>,
     /// The page that is being read, and the number of its changes that were read.
     changes: Arc<[Change]>,
     read: usize,
-    /// The events so far of a revision that goes on in the next page.
+    /// The events so far of a revision that continues in the next page.
     begun: Vec<Event>,
     /// True once the stream has yielded its error.
     has_ended: bool,

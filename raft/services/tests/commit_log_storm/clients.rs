@@ -112,7 +112,7 @@ pub async fn linger(log: Client, cx: Context) -> Result<(), Error> {
     }
 }
 
-/// Goes on where an earlier reader has stopped, perhaps in another cluster.
+/// Continues where an earlier reader has stopped, perhaps in another cluster.
 pub async fn resume(log: Client, cx: Context) -> Result<(), Error> {
     let (saved, last) = (cx.local::<Mutex<Option<(Position, Bytes)>>>(), append(&log, &cx).await?);
     let before = saved.lock().expect("no panic").clone();

@@ -153,7 +153,7 @@ async fn wait_for_end(store: &Store, cx: &Context, key: &str, (sent, ttl): (Dura
     let (mut served, mut allowed) = (Duration::ZERO, ttl + ttl / 8 + DELAY_ONCE);
     let mut leader = store.cluster().leader();
     let probe = Txn::new().when(Condition::exists(key)).then(Op::delete("l/none"));
-    // A handover loses only a look and a commit. Beside the first ones, the grace of a new leader may come late.
+    // A leadership transfer loses only a look and a commit. Beside the first ones, the grace of a new leader may come late.
     let mut handovers = [DELAY_EACH; 2].into_iter();
     while must_end || cx.now() - sent < ttl {
         let began = cx.now();

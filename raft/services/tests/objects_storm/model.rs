@@ -229,7 +229,7 @@ impl Model {
         self.keys_of(lease).iter().for_each(|key| self.write(next, key, None));
     }
 
-    /// A page has each event from its revision on, once and in order, and the next page begins behind them.
+    /// A page has each event from its revision on, once and in order, and the next page begins after them.
     fn watch(&self, Want { keys, from: (from, _), with_previous }: &Want, page: &Result<Page, Error>) -> Checked {
         same("the error of the watch", page.as_ref().err(), (*from < self.compacted).then(|| self.too_old(*from)).as_ref())?;
         let Ok(Page { events, next, is_last }) = page else { return Ok(()) };

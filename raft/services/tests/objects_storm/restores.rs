@@ -14,7 +14,7 @@ const KEY: &str = "resumed";
 struct Memory {
     /// The highest revision of a put, and its value.
     put: Option<(Revision, u64)>,
-    /// The same for a put that lies further back, and may be in a backup.
+    /// The same for a put that is further back, and may be in a backup.
     saved: Option<(Revision, u64)>,
     lease: Option<LeaseId>,
 }

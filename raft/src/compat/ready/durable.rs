@@ -38,10 +38,10 @@ pub trait Storage {
     /// Replaces term and vote.
     fn save_state(&mut self, state: HardState) -> io::Result<()>;
 
-    /// Adds entries behind the last one.
+    /// Adds entries after the last one.
     fn save_entries(&mut self, entries: &[Entry]) -> io::Result<()>;
 
-    /// Removes the entries behind `last`.
+    /// Removes the entries after `last`.
     fn truncate(&mut self, last: LogIndex) -> io::Result<()>;
 
     /// Replaces the snapshot, atomically.

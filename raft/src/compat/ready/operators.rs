@@ -1,7 +1,7 @@
-//! Requests of operators: to change the members, and to hand the leadership over.
+//! Requests of operators: to change the members, and to transfer leadership.
 //!
 //! Both take some time. The call returns a refusal at once, or a number under which the outcome comes out later.
-//! Not here: the steps of a change ([`crate::core::membership`]) and of a handover ([`crate::core::handover`]).
+//! Not here: the steps of a change ([`crate::core::membership`]) and of a leadership transfer ([`crate::core::handover`]).
 
 use thiserror::Error;
 
@@ -32,7 +32,7 @@ pub enum OperatorOutcome {
     /// The new members are in the log, in this entry, and the node acts by them. The change is final when the entry is among the
     /// committed ones. Or the members stay as they are.
     Change(Result<LogId, ChangeError>),
-    /// This member campaigns or leads, and the node leads no more. Or the node goes on leading.
+    /// This member campaigns or leads, and the node leads no more. Or the node keeps leading.
     HandOver(Result<NodeId, HandoverError>),
     /// The node lost its leadership otherwise. The next leader may still finish a change.
     Unknown,
@@ -56,13 +56,13 @@ impl RawNode {
         }
     }
 
-    /// Hands the leadership over to a voter, or to the one that lacks least if none is named. Commands are refused as
-    /// [`RequestError::Busy`] meanwhile. If it takes longer than `ticks`, the node goes on leading.
+    /// Transfers leadership to a voter, or to the one that lacks least if none is named. Commands are refused as
+    /// [`RequestError::Busy`] meanwhile. If it takes longer than `ticks`, the node keeps leading.
     ///
     /// [`Self::next_outcome`] returns the outcome under the returned number.
     ///
     /// # Errors
-    /// If the node does not lead, or cannot hand over to that member. The node then goes on leading.
+    /// If the node does not lead, or cannot transfer leadership to that member. The node then keeps leading.
     pub fn hand_over(&mut self, to: Option<NodeId>, ticks: u32) -> Result<RequestId, OperatorError<HandoverError>> {
         self.settle_lost_transfer();
         let ticket = self.pending.begin();
@@ -77,14 +77,14 @@ impl RawNode {
         Ok(ticket)
     }
 
-    /// Takes the next outcome of a change or a handover. Each accepted request has one. Inputs of any kind may bring it.
+    /// Takes the next outcome of a change or a leadership transfer. Each accepted request has one. Inputs of any kind may bring it.
     pub fn next_outcome(&mut self) -> Option<(RequestId, OperatorOutcome)> {
         self.settle_lost_transfer();
         self.pending.operator_outcomes.pop_front()
     }
 
-    /// Tells the outcome of a handover by the next leader, if it is known in time. The old leader often learns of the later term
-    /// before it learns who campaigns, because the request for its vote waits for a disk.
+    /// Tells the outcome of a leadership transfer by the next leader, if it is known in time. The old leader often learns of the later
+    /// term before it learns who campaigns, because the request for its vote waits for a disk.
     fn settle_lost_transfer(&mut self) {
         let leader = self.core.leader();
         let is_settled = |handover: &mut Handover| leader.is_some() || self.now >= handover.until;

@@ -23,7 +23,7 @@ pub(super) struct Pending {
     pub read_states: Vec<ReadState>,
     pub dropped_reads: Vec<(Bytes, RequestError)>,
     pub observations: Vec<Observation>,
-    /// Outcomes of accepted changes and handovers.
+    /// Outcomes of accepted changes and leadership transfers.
     pub operator_outcomes: VecDeque<(RequestId, OperatorOutcome)>,
     /// Parts of snapshots that the node must read or take.
     pub parts: VecDeque<PartWork>,
@@ -44,11 +44,11 @@ pub(super) struct Pending {
     present: Option<RequestId>,
     /// The outcomes of proposals, and the refusals of other requests.
     outcomes: Vec<(RequestId, Result<LogId, RequestError>)>,
-    /// Open changes of the members. The outcome of each is an entry, as that of a proposal is.
+    /// Open membership changes. The outcome of each is an entry, as that of a proposal is.
     changes: Vec<RequestId>,
-    /// The newest accepted handover.
+    /// The newest accepted leadership transfer.
     pub handover: Option<Handover>,
-    /// A handover whose leader learned of a later term, and not who began it.
+    /// A leadership transfer whose leader learned of a later term, and not who began it.
     pub lost_transfer: Option<Handover>,
 }
 
@@ -142,7 +142,7 @@ impl Pending {
         ticket
     }
 
-    /// Begins a change of the members.
+    /// Begins a membership change.
     pub fn begin_change(&mut self) -> RequestId {
         let ticket = self.begin();
         self.changes.push(ticket);
@@ -242,7 +242,7 @@ impl Pending {
                 self.end_change(ticket);
                 self.operator_outcomes.push_back((ticket, OperatorOutcome::Unknown));
             }
-            // The batch that ends behind this input has the log's new head.
+            // The batch that ends after this input has the log's new head.
             Effect::Purge { id, .. } => self.written = id,
             Effect::ReadPart { to, last, offset } => self.parts.push_back(PartWork::Read { to, last, offset }),
             Effect::KeepPart { asked, part } => self.parts.push_back(PartWork::Keep { asked, part }),

@@ -24,7 +24,7 @@ use crate::message::{Envelope, SnapshotPart};
 use crate::store::snapshot::{Records, SnapshotFault, SnapshotHeader, put_record};
 use crate::types::{ClusterId, LogId, LogIndex, NodeId, Term};
 
-/// The state of a caller's state machine behind an entry, with all that a node needs to go on from there.
+/// The state of a caller's state machine after an entry, with all that a node needs to continue from there.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Snapshot {
     /// The last entry that it covers.
@@ -60,8 +60,8 @@ pub enum SnapshotError {
 }
 
 impl RawNode {
-    /// Takes a snapshot of the caller's state machine, and compacts the log behind it. `applied` is the last entry that the
-    /// state contains. The caller decides when. A later batch has the snapshot, to be persisted
+    /// Takes a snapshot of the caller's state machine, and compacts the log after it. `applied` is the last entry that the state
+    /// contains. The caller decides when. A later batch has the snapshot, to be persisted
     /// ([`Batch::snapshot`](super::Batch::snapshot)).
     ///
     /// [`Snapshots::trailing_entries`](crate::config::Snapshots::trailing_entries) stay in the log, for followers that are a
@@ -142,7 +142,7 @@ impl RawNode {
         self.core.handle(self.now, Input::Snapshot(news), &mut self.pending);
     }
 
-    /// Goes on from a snapshot: a leader's, or at a start (`asked` is `None`) the one in the storage.
+    /// Continues from a snapshot: a leader's, or at a start (`asked` is `None`) the one in the storage.
     pub(super) fn take_over(&mut self, asked: Option<Envelope>, snapshot: Arc<Snapshot>) {
         let Snapshot { last, hash, .. } = *snapshot;
         let (is_stored, head) = (asked.is_none(), self.core.log().head());
@@ -198,7 +198,7 @@ struct Draft {
 }
 
 enum Received {
-    /// The leader shall go on at this offset.
+    /// The leader shall continue at this offset.
     Part {
         offset: u64,
     },

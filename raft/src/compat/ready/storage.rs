@@ -95,8 +95,8 @@ impl Batch {
         self.content.snapshot.as_ref().map(|(snapshot, _)| &**snapshot)
     }
 
-    /// The last entry before the log's new beginning. It comes with a snapshot. Entries up to it are removed behind the snapshot,
-    /// or after the sync. A log that ends before it begins anew there.
+    /// The last entry before the log's new beginning. It comes with a snapshot. Entries up to it are removed after the snapshot, or
+    /// after the sync. A log that ends before it begins anew there.
     #[must_use]
     pub fn log_head(&self) -> Option<LogId> {
         self.content.snapshot.as_ref().map(|(_, head)| *head)
@@ -159,8 +159,8 @@ impl MemStorage {
     }
 
     /// Applies a snapshot, and removes the log's entries up to `head`. A log that ends before `head` begins anew there. So a caller
-    /// that reads its disk back begins with the snapshot. It goes on with the entries behind `head`, and leaves out earlier ones
-    /// that a crash has kept.
+    /// that reads its disk back begins with the snapshot. It continues with the entries after `head`, and leaves out earlier ones that
+    /// a crash has kept.
     pub fn write_snapshot(&mut self, snapshot: impl Into<Arc<Snapshot>>, head: LogId) {
         self.snapshot = Some(snapshot.into());
         self.log.purge(head);

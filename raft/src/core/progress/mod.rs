@@ -16,14 +16,14 @@
 //! In a busy stream, one or two new entries wait for the next one, or until most of the earlier ones are acknowledged. They then
 //! share an append and its answer.
 //!
-//! A heartbeat's answer may lack entries that were sent before it. They are lost, or they wait on a narrow link, and the heartbeat
-//! has overtaken them. So the leader does not repeat them. It sends a *check*: an append without entries, which travels behind them.
-//! The follower rejects it only if they are lost.
+//! A heartbeat's answer may lack entries that were sent before it. They are lost, or they wait on a narrow link, and the heartbeat has
+//! overtaken them. So the leader does not repeat them. It sends a *check*: an append without entries, which travels after them. The
+//! follower rejects it only if they are lost.
 //!
 //! A follower's disk may lose entries that it has acknowledged. If a heartbeat's answer lacks such entries, the leader probes at
 //! `matched`. Only a rejection of that probe proves the loss, because a follower that has restarted may report less than it has.
 //!
-//! Not here: the limits on appends under way ([`super::inflight`]). Read next: [`super::replication`].
+//! Not here: the limits on appends in flight ([`super::inflight`]). Read next: [`super::replication`].
 
 mod snapshot_transfer;
 
@@ -35,8 +35,8 @@ use crate::types::{LocalTime, LogIndex};
 /// The most entries that wait for company.
 const HELD_MAX: u64 = 2;
 
-/// Entries wait for company while so many times as many are under way. Under a steady load, they then wait for less than this
-/// share of a round trip.
+/// Entries wait for company while so many times as many are in flight. Under a steady load, they then wait for less than this share of
+/// a round trip.
 const APPENDS_PER_ROUND_TRIP: u64 = 5;
 
 /// A follower's replication state. `matched < next` always.
@@ -88,7 +88,7 @@ enum Missing {
 enum Mode {
     /// The point of agreement is unknown.
     Probe {
-        /// The append under way.
+        /// The append in flight.
         waiting: Option<Sent>,
     },
     /// Entries stream out.
@@ -140,7 +140,7 @@ impl Progress {
         waiting > HELD_MAX || waiting > 0 && waiting * APPENDS_PER_ROUND_TRIP >= in_flight
     }
 
-    /// The appends of the stream that are under way; `None` while the point of agreement is unknown.
+    /// The appends of the stream that are in flight; `None` while the point of agreement is unknown.
     #[must_use]
     pub const fn inflight(&self) -> Option<&Inflight> {
         match &self.mode {
@@ -182,7 +182,7 @@ impl Progress {
         self.next = self.next.max(self.matched.next());
         match &mut self.mode {
             Mode::Probe { waiting } if agrees => {
-                // The answer to a heartbeat can overtake that to the probe. The probe's entries are then still under way.
+                // The answer to a heartbeat can overtake that to the probe. The probe's entries are then still in flight.
                 let mut inflight = Inflight::default();
                 if let Some(probe) = waiting.take().filter(|probe| probe.end > matched) {
                     inflight.push(probe);

@@ -1,4 +1,4 @@
-//! A snapshot on its way to one follower: the parts under way, their losses, and the follower's catching up afterwards.
+//! A snapshot on its way to one follower: the parts in flight, their losses, and the follower's catching up afterwards.
 //!
 //! Not here: the messages of a transfer ([`crate::core::snapshots`]), and the stream of appends ([`super`]).
 
@@ -12,19 +12,19 @@ pub(super) struct SnapshotTransfer {
     pub(super) last: LogId,
     /// The offset up to which the follower has answered.
     offset: u64,
-    /// The offset of the next part to read. The parts before it are under way.
+    /// The offset of the next part to read. The parts before it are in flight.
     next: u64,
     /// The length of the file, once a part was read.
     file_bytes: u64,
     /// The length of the longest part.
     part_bytes: u64,
-    /// The most bytes under way, unless a single part is longer. The follower tells it. Older releases take one part at a time.
-    /// It is halved with each loss, because the link may have no room for so many parts.
+    /// The most bytes in flight, unless a single part is longer. The follower tells it. Older releases take one part at a time. It is
+    /// halved with each loss, because the link may have no room for so many parts.
     room_bytes: u64,
     is_reading: bool,
     /// The number of heartbeats that were answered since the last news of a part.
     heartbeats: u32,
-    /// The number of answered heartbeats after which the parts under way count as lost. It doubles with each loss, because a part
+    /// The number of answered heartbeats after which the parts in flight count as lost. It doubles with each loss, because a part
     /// takes long on a slow link. For the same reason, it begins at twice the number that the part before has taken.
     patience: u32,
     /// True if the follower has asked for a snapshot. The log may have all entries that it lacks.
@@ -37,7 +37,7 @@ pub(super) struct SnapshotTransfer {
     losses: u32,
     /// How often it has begun anew since then.
     restarts: u32,
-    /// The heartbeats that it has answered since then, while parts were under way.
+    /// The heartbeats that it has answered since then, while parts were in flight.
     waited: u32,
     /// The time of the last heartbeat that counts.
     counted_at: LocalTime,
@@ -65,14 +65,14 @@ impl SnapshotTransfer {
         }
     }
 
-    /// Returns whether the next part may be read. One part may be under way in any case.
+    /// Returns whether the next part may be read. One part may be in flight in any case.
     const fn may_read(&self) -> bool {
         let in_flight = self.next - self.offset;
         let fits = self.next < self.file_bytes && in_flight + self.part_bytes <= self.room_bytes;
         !self.is_reading && (in_flight == 0 || fits)
     }
 
-    /// Counts the answer to a heartbeat. True if the parts under way count as lost now.
+    /// Counts the answer to a heartbeat. True if the parts in flight count as lost now.
     pub(super) fn heartbeat_answered(&mut self) -> bool {
         if self.next == self.offset {
             return false; // The part is still being read.
@@ -92,7 +92,7 @@ impl SnapshotTransfer {
         lost
     }
 
-    /// Goes on at an offset. What is under way counts no more.
+    /// Continues at an offset. What is in flight counts no more.
     const fn go_to(&mut self, offset: u64) {
         (self.offset, self.next, self.is_reading, self.heartbeats) = (offset, offset, false, 0);
     }
@@ -101,7 +101,8 @@ impl SnapshotTransfer {
 /// The first value of [`SnapshotTransfer::patience`], and the last.
 const TIMEOUT: (u32, u32) = (4, 1_024);
 
-/// The most patience that a slow part teaches. It may have been slow because of a fault that is over, and the next loss must be noticed.
+/// The longest timeout that a slow part teaches. It may have been slow because of a fault that is over, and the next loss must be
+/// noticed.
 const LEARNED_TIMEOUT_MAX: u32 = 128;
 
 /// A repair ends after so many losses without an advance, because the follower gets no entries meanwhile. It then asks again.
@@ -129,7 +130,7 @@ impl Progress {
         if let Mode::Snapshot(shipment) = &self.mode { Some((shipment.last, shipment.offset)) } else { None }
     }
 
-    /// Begins to feed the follower a snapshot, in a new session.
+    /// Begins to replicate to the follower a snapshot, in a new session.
     pub fn feed_snapshot(&mut self, last: LogId) {
         let is_repair = matches!(self.mode, Mode::Snapshot(SnapshotTransfer { is_repair: true, .. }));
         self.probe_behind(last.index);
@@ -137,7 +138,7 @@ impl Progress {
         (self.mode, self.lag) = (Mode::Snapshot(SnapshotTransfer { is_repair, ..SnapshotTransfer::new(last) }), None);
     }
 
-    /// Begins to feed a snapshot to a follower that asks for it, because it has lost its state or a payload.
+    /// Begins to send a snapshot to a follower that asks for it, because it has lost its state or a payload.
     pub(in crate::core) fn begin_repair(&mut self, last: LogId) {
         self.feed_snapshot(last);
         self.mode = Mode::Snapshot(SnapshotTransfer { is_repair: true, asked_for: TIMEOUT.0, ..SnapshotTransfer::new(last) });
@@ -150,7 +151,7 @@ impl Progress {
         }
     }
 
-    /// Counts an answer to a heartbeat, and returns whether a repair goes on. Such a follower has all entries that the snapshot
+    /// Counts an answer to a heartbeat, and returns whether a repair continues. Such a follower has all entries that the snapshot
     /// covers, so its answer would end the transfer. That is right once it asks no more, or the snapshot cannot be read.
     #[inline]
     pub(in crate::core) const fn continues_repair(&mut self) -> bool {
@@ -203,7 +204,7 @@ impl Progress {
         Some((shipment.last, shipment.next))
     }
 
-    /// Notes how many bytes of a snapshot may be under way to the follower.
+    /// Notes how many bytes of a snapshot may be in flight to the follower.
     pub fn has_room(&mut self, last: LogId, bytes: u64) {
         if let Mode::Snapshot(shipment) = &mut self.mode
             && shipment.last == last
@@ -252,7 +253,7 @@ impl Progress {
         true
     }
 
-    /// Returns whether a heartbeat that leaves now may show a loss. For a snapshot, only one in each interval does: its patience is
+    /// Returns whether a heartbeat that leaves now may show a loss. For a snapshot, only one in each interval does: its timeout is
     /// counted in heartbeats, and reads cause hundreds more.
     pub(in crate::core) const fn counts_heartbeat(&mut self, now: LocalTime, interval_ns: u64) -> bool {
         let Mode::Snapshot(shipment) = &mut self.mode else { return true };

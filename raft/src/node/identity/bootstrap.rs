@@ -1,8 +1,8 @@
 //! Decides whether two nodes with the same cluster id belong to the same cluster.
 //!
-//! A cluster is founded by its first members, and each folder keeps that list. Two lists may each have a quorum, so nodes with
-//! different lists must never exchange entries. A node without entries has nothing to lose, and takes the founding of a cluster
-//! that it meets.
+//! A cluster is bootstrapped by its first members, and each folder keeps that list. Two lists may each have a quorum, so nodes with
+//! different lists must never exchange entries. A node without entries has nothing to lose, and takes the bootstrap of a cluster that
+//! it meets.
 
 use super::Context;
 use super::handshake::{Contact, Identity};
@@ -21,13 +21,13 @@ pub(super) enum Relation<'a> {
     Same,
     /// The same cluster, which began with these members. This node did not know that yet.
     Learns(&'a Configuration),
-    /// The other node has no entries and other first members. It is heard when it has taken this node's founding, or the reverse.
+    /// The other node has no entries and other first members. It is heard when it has taken this node's bootstrap, or the reverse.
     Undecided,
     /// Two clusters.
     Apart,
 }
 
-/// Compares the foundings of this node and of another one.
+/// Compares the bootstraps of this node and of another one.
 pub(super) fn compare<'a>((me, mine): (Peer, &Bootstrap), (other, theirs): (Peer, &'a Bootstrap)) -> Relation<'a> {
     use Bootstrap::{Bootstrapped, Proposed, Unknown};
     match (mine, theirs) {
@@ -45,8 +45,8 @@ pub(super) fn compare<'a>((me, mine): (Peer, &Bootstrap), (other, theirs): (Peer
     }
 }
 
-/// Returns whether a founder by an older release shows that another founder is of a second cluster. Its settings alone may have been
-/// edited, and its members alone may lack a founder that was removed, so both must speak against the other one.
+/// Returns whether a bootstrapper by an older release shows that another bootstrapper is of a second cluster. Its settings alone may
+/// have been edited, and its members alone may lack a bootstrapper that was removed, so both must speak against the other one.
 fn excludes((older, members, first): (Peer, &Configuration, &Configuration), (other, theirs): (Peer, &Configuration)) -> bool {
     is_bootstrapper(older, first) && is_bootstrapper(other, theirs) && first != theirs && !is_original(other.node, members)
 }
@@ -61,7 +61,7 @@ fn is_original(node: NodeId, members: &Configuration) -> bool {
     members.contains(node) && members.incarnation(node) == Incarnation(0)
 }
 
-/// Returns whether another node shows that a second cluster would arise if the members that this node proposes founded one.
+/// Returns whether another node shows that a second cluster would arise if the members that this node proposes bootstrapped one.
 fn is_rival(proposed: &Configuration, other: NodeId, theirs: &Bootstrap) -> bool {
     match theirs {
         Bootstrap::Unknown { members, .. } => members.voters() != proposed.voters(),
@@ -76,7 +76,7 @@ fn is_rival(proposed: &Configuration, other: NodeId, theirs: &Bootstrap) -> bool
 }
 
 impl Identity {
-    /// Fixes the founding of a node that has got its first entries. Returns whether it has changed.
+    /// Fixes the bootstrap of a node that has got its first entries. Returns whether it has changed.
     pub(super) fn settle_bootstrap(&mut self, core: &Core) -> bool {
         match &mut self.record.bootstrap {
             Bootstrap::Proposed(first) if core.log().last().index > LogIndex(0) => {
@@ -100,7 +100,7 @@ impl Identity {
         }
     }
 
-    /// Takes the founding of a cluster that another node belongs to.
+    /// Takes the bootstrap of a cluster that another node belongs to.
     pub(super) fn learn_bootstrap<S: StateMachine>(&mut self, from: NodeId, first: &Configuration, context: &mut Context<'_, S>) {
         let before = std::mem::replace(&mut self.record.bootstrap, Bootstrap::Bootstrapped(first.clone()));
         (self.files.is_behind, self.judged_by) = (true, None);
@@ -123,7 +123,7 @@ impl Identity {
         }
     }
 
-    /// Keeps this node from founding a cluster beside another one, and reports nodes that propose other first members.
+    /// Keeps this node from bootstrapping a cluster beside another one, and reports nodes that propose other first members.
     pub(super) fn guard_bootstrap<S: StateMachine>(&mut self, context: &mut Context<'_, S>) {
         let mut has_rival = false;
         if let Bootstrap::Proposed(proposed) = &self.record.bootstrap

@@ -28,12 +28,12 @@ fn name(which: usize) -> FileName {
 /// News may take one part in so many of the disk's time.
 const SHARE: u64 = 20;
 
-/// A write under way.
+/// A write in flight.
 #[derive(Clone, Copy, Debug)]
 struct Write {
     op: OpId,
     began: LocalTime,
-    /// The operation of the log that was under way then.
+    /// The operation of the log that was in flight then.
     behind: Option<OpId>,
 }
 
@@ -56,7 +56,7 @@ impl Files {
         DiskOp::WriteSync { file: name(self.older), offset: 0, bytes: record.encode() }
     }
 
-    /// Begins to write the record, if it has changed and no write is under way.
+    /// Begins to write the record, if it has changed and no write is in flight.
     pub fn save(&mut self, now: LocalTime, record: &mut Record, store: &mut Wal, out: &mut impl Output) {
         if self.is_behind && self.in_flight.is_none() {
             record.batches = store.batches();
@@ -83,8 +83,8 @@ impl Files {
         self.in_flight.is_some_and(|write| write.op == op)
     }
 
-    /// Takes the end of the write. After a failure, the next write goes to the same file. Returns whether it shows that the disk
-    /// works for the log, whose present operation may have waited for it.
+    /// Handles the completion of the write. After a failure, the next write goes to the same file. Returns whether it shows that the
+    /// disk works for the log, whose present operation may have waited for it.
     pub fn written(&mut self, now: LocalTime, is_ok: bool, store: &Wal) -> bool {
         let Some(Write { began, behind, .. }) = self.in_flight.take() else { return false };
         self.rests_until = began.plus_ns(now.0.saturating_sub(began.0).saturating_mul(SHARE));
@@ -144,8 +144,8 @@ impl Opening {
         self.in_flight.0 == op
     }
 
-    /// Takes the end of the operation under way, and starts the next one. Returns true when the record of this start is durable.
-    /// `make` makes that record.
+    /// Handles the completion of the operation in flight, and starts the next one. Returns true when the record of this start is
+    /// durable. `make` makes that record.
     pub(super) fn disk_done(
         &mut self,
         result: &Result<DiskReply, DiskError>,

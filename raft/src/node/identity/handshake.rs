@@ -45,7 +45,7 @@ pub(in crate::node) struct Identity {
     claimed: Incarnation,
     /// True until it is reported that the settings name other first members than the folder.
     is_edited: bool,
-    /// True until a founding that was taken over is durable. Entries of that cluster must not reach the disk before it.
+    /// True until a bootstrap that was taken over is durable. Entries of that cluster must not reach the disk before it.
     pub(super) awaits_disk: bool,
 }
 
@@ -99,8 +99,8 @@ impl Identity {
         now >= self.due || self.judged_by != Some((core.present_members().0, core.hard_state().term))
     }
 
-    /// Takes the end of a write. A failed one is repeated with the next news.
-    /// Returns whether it shows that the disk works for the log.
+    /// Handles the completion of a write. A failed one is repeated with the next news. Returns whether it shows that the disk works
+    /// for the log.
     pub(super) fn written(&mut self, now: LocalTime, is_ok: bool, store: &mut Wal, out: &mut impl Output) -> bool {
         let works = self.files.written(now, is_ok, store);
         if self.awaits_disk && self.files.is_saved() {
@@ -299,7 +299,7 @@ impl Identity {
             }
         }
         if core.log().last().index == LogIndex(0) {
-            // This node founds nothing, even if its settings make it a quorum.
+            // This node bootstraps nothing, even if its settings make it a quorum.
             core.know_committed(greeting.position.committed);
         }
         if let Some(sample) = greeting.applied {
@@ -307,7 +307,7 @@ impl Identity {
         }
     }
 
-    /// Decides whether a start is heard, and remembers it. Returns false while the two nodes do not agree on a founding.
+    /// Decides whether a start is heard, and remembers it. Returns false while the two nodes do not agree on a bootstrap.
     ///
     /// # Errors
     /// The objection to the start.

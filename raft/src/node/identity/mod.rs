@@ -94,7 +94,7 @@ impl<S: StateMachine> Node<S> {
         }
     }
 
-    /// Takes the end of an operation on the identity files. False if it is another one.
+    /// Handles the completion of an operation on the identity files. False if it is another one.
     pub(super) fn identity_done(
         &mut self,
         now: LocalTime,
@@ -129,7 +129,7 @@ impl<S: StateMachine> Node<S> {
         true
     }
 
-    /// Goes on with the start, now that it is on the disk.
+    /// Continues with the start, now that it is on the disk.
     fn opened(&mut self, now: LocalTime, out: &mut Effects<Self>) {
         let NodePhase::Opening(opening) = replace(&mut self.phase, NodePhase::Recovering) else { return };
         let Opening { recovered, files, record: Some(record), .. } = *opening else { return };

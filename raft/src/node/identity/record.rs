@@ -1,4 +1,4 @@
-//! The content of the identity files: the history of this folder, its founding, and its memory of the other members.
+//! The content of the identity files: the history of this folder, its bootstrap, and its memory of the other members.
 //!
 //! ```text
 //!  0  8  magic "SQUALLID"
@@ -92,7 +92,7 @@ impl Record {
             let adopted_at = (batches > 0 || found.is_damaged).then_some(batches);
             let (history, first) =
                 (History { folder: random.value(), adopted_at, starts: Vec::new() }, config.membership.clone());
-            // Settings may have been edited since the members changed, so only those of an unchanged cluster tell its founding.
+            // Settings may have been edited since the members changed, so only those of an unchanged cluster tell its bootstrap.
             let changes = |(_, payload): (_, View<&Payload>)| matches!(payload, View::Ready(Payload::Configuration(_)));
             let has_changed = log.head().index > LogIndex(0) || log.has_lost_members() || log.iter().any(changes);
             let bootstrap = if has_changed {

@@ -1,7 +1,7 @@
 //! The room that a node's next snapshot is expected to need.
 //!
-//! Only a snapshot shows the length of a state. So the node assumes that all commands since the newest one have added to the state.
-//! A state that has grown faster than its commands between the last two snapshots is assumed to go on so.
+//! Only a snapshot shows the length of a state. So the node assumes that all commands since the newest one have added to the state. A
+//! state that has grown faster than its commands between the last two snapshots is assumed to continue so.
 //!
 //! Not here: the room that is set aside for it ([`super`]).
 
@@ -14,14 +14,14 @@ pub(in crate::node) const ENTRY_BYTES: u64 = 32;
 /// The least and the most growth of the state for each byte of the log, in eighths of a byte.
 const EIGHTHS: (u64, u64) = (8, 16 * 8);
 
-/// The newest snapshot, and the log behind it.
+/// The newest snapshot, and the log after it.
 #[derive(Clone, Debug)]
 pub(super) struct Forecast {
     /// The last index and the length of that snapshot; zeros if there is none.
     snapshot: (LogIndex, u64),
     /// The last entry that is counted.
     counted: LogIndex,
-    /// The bytes of the entries behind the snapshot. Entries that were truncated still count.
+    /// The bytes of the entries after the snapshot. Entries that were truncated still count.
     log_bytes: u64,
     eighths: u64,
 }
@@ -59,7 +59,7 @@ impl Forecast {
     }
 }
 
-/// The bytes of the entries behind one index, up to another one.
+/// The bytes of the entries after one index, up to another one.
 #[inline]
 fn bytes_between(log: &LogView, behind: LogIndex, through: LogIndex) -> u64 {
     (behind.max(log.head().index).0..through.0).map(|before| log.payload_bytes(LogIndex(before + 1)) + ENTRY_BYTES).sum()

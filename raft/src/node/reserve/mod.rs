@@ -7,7 +7,7 @@
 //! The file grows with the log, because the state may do so, too (`forecast`). Each time, it is made a segment longer than it stays.
 //! If the disk refuses that, it will soon be full: the node takes a snapshot at once, and keeps no more of its log than it must.
 //!
-//! Not here: the snapshots ([`super::snapshots`]), and how a node goes on without room ([`super::shortage`]).
+//! Not here: the snapshots ([`super::snapshots`]), and how a node continues without room ([`super::shortage`]).
 
 mod forecast;
 
@@ -151,7 +151,7 @@ impl Reserve {
         std::mem::replace(&mut self.is_in_flight, false)
     }
 
-    /// Takes the end of an operation. Returns whether the disk has just turned out to have no room.
+    /// Handles the completion of an operation. Returns whether the disk has just turned out to have no room.
     pub fn done(&mut self, error: Option<DiskError>) -> bool {
         let Some(step) = self.step else { return false }; // The file is about to be removed.
         if error == Some(DiskError::NoSpace) {

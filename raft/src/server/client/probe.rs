@@ -3,7 +3,8 @@
 //! A server tells its cluster and id even to a client that has guessed wrong, so the question is a client's handshake. A node
 //! that belongs to no cluster answers with boot number 0, which no server has.
 //!
-//! Not here: the answer of a starting node ([`crate::server::handle::bootstrap::responder`]), and what it concludes (`handle/bootstrap/decision.rs`).
+//! Not here: the answer of a starting node ([`crate::server::handle::bootstrap::responder`]), and what it concludes
+//! (`handle/bootstrap/decision.rs`).
 
 use core::net::SocketAddr;
 use std::io;

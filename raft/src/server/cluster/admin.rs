@@ -1,6 +1,6 @@
-//! The calls of operators: the status of members, changes of the members, handovers and snapshots.
+//! The calls of operators: the status of members, membership changes, leadership transfers and snapshots.
 //!
-//! Each call finds the leader, waits for a change that is under way, and repeats itself if that is safe.
+//! Each call finds the leader, waits for a change that is in flight, and repeats itself if that is safe.
 //! Not here: the steps of a change ([`crate::core::membership`]).
 
 use std::fmt;
@@ -180,7 +180,7 @@ impl<E: Env> ClusterClient<E> {
         self.change_until(Change::default().learner(node).at(node, address), until).await.map(|()| node)
     }
 
-    /// Removes a member, and returns its id. A leader hands over when it is removed.
+    /// Removes a member, and returns its id. A leader transfers leadership when it is removed.
     ///
     /// # Errors
     /// [`Failure::UnknownMember`], [`ChangeError::Silent`] if the members that answer would be no quorum, and those of
@@ -207,10 +207,10 @@ impl<E: Env> ClusterClient<E> {
         self.change_until(change.at(new, address).without(old), until).await.map(|()| new)
     }
 
-    /// Carries out any change of the members.
+    /// Carries out any membership change.
     ///
     /// # Errors
-    /// [`Failure::Change`] if the members stay as they are. After [`Failure::Unknown`] the change may be done in part, or go on.
+    /// [`Failure::Change`] if the members stay as they are. After [`Failure::Unknown`] the change may be done in part, or continue.
     pub async fn change(&self, change: Change) -> Result<(), Failure> {
         self.change_until(change, self.deadline()).await
     }
@@ -312,7 +312,7 @@ impl<E: Env> ClusterClient<E> {
         }
     }
 
-    /// The next bytes of a member's snapshot; none behind its end.
+    /// The next bytes of a member's snapshot; none after its end.
     #[inline(never)]
     pub(in crate::server) fn read_snapshot(&self, node: NodeId, last: LogId, offset: u64) -> Boxed<'_, Result<Bytes, Failure>> {
         Box::pin(async move {

@@ -119,7 +119,7 @@ impl<E: Env> ClusterClient<E> {
         self.shared.forget(|node| node == gone);
     }
 
-    /// Ends all connections. Requests under way fail.
+    /// Ends all connections. Requests in flight fail.
     pub(in crate::server) fn close(&self) {
         self.shared.forget(|_| true);
         self.shared.rerouted.notify_waiters();

@@ -98,8 +98,8 @@ use crate::membership::ChangeError;
 use crate::node::request::{Refused, Reply, Request};
 use crate::types::{ClusterId, LocalTime, LogIndex, NodeId};
 
-/// Commands under way at the same time. More commands wait. The value is half of what the numbers of a session allow, so
-/// that a slow command seldom delays the others.
+/// Commands in flight at the same time. More commands wait. The value is half of what the numbers of a session allow, so that a slow
+/// command seldom delays the others.
 const COMMANDS_MAX: usize = 64;
 
 /// The most sessions of a client that [connects](ClusterClient::connect). It opens another one only while all others are full.
@@ -222,7 +222,7 @@ struct ClientState<E: Env> {
     name_tag: OnceLock<[u8; 4]>,
 }
 
-/// A session, which is opened when it is needed, and its commands under way.
+/// A session, which is opened when it is needed, and its commands in flight.
 struct Session {
     window: Mutex<Window>,
     /// Notified when a number is not awaited any more.
@@ -385,7 +385,7 @@ impl<E: Env> ClusterClient<E> {
                 match answer {
                     Ok(Verdict::Done(Reply::Answered { applied, output })) => return Ok((applied, output)),
                     Err(Failure::OutOfTime(_) | Failure::Unknown(_)) if self.deadline_since(began) > until => {}
-                    // A query has no effect, so a new errand may tell a refusal that an unanswered attempt has hidden.
+                    // A query has no effect, so a new request may tell a refusal that an unanswered attempt has hidden.
                     Err(Failure::Unknown(_)) if self.shared.env.now() < until && !self.shared.is_nobody_there() => {}
                     Err(Failure::Unknown(standing)) => return Err(Failure::OutOfTime(standing)),
                     Err(failure) => return Err(failure),

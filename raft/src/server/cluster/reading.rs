@@ -48,8 +48,8 @@ impl<E: Env> ClusterClient<E> {
         Self { reading, ..self.clone() }
     }
 
-    /// Asks any member for the state that it has now, which may be old. Returns the last entry that is in it, too: a later answer with a
-    /// lower index would go back in time. The client of a member asks that member first.
+    /// Asks any member for the state that it has now, which may be old. Returns the last entry that is in it, too: a later answer with
+    /// a lower index would go back in time. The client of a member asks that member first.
     ///
     /// # Errors
     /// [`Failure::OutOfTime`] if no member answers in time, and [`Failure::NoMember`].

@@ -1,7 +1,7 @@
 //! The meaning of an answer for the caller. The request took effect, it certainly did not, or nobody can tell.
 //!
-//! The answer to one attempt says nothing about an earlier attempt without an answer. So an errand remembers whether any
-//! attempt may have taken effect. From then on, only the state machine's answer is definite.
+//! The answer to one attempt says nothing about an earlier attempt without an answer. So a request remembers whether any attempt may
+//! have taken effect. From then on, only the state machine's answer is definite.
 //!
 //! Not here: the choice of the member to ask ([`super::route`]).
 
@@ -14,7 +14,8 @@ use crate::types::LocalTime;
 /// doubles it. Otherwise repeated requests would overload a slow cluster.
 const TIMEOUT_NS: u64 = 500_000_000;
 
-/// An attempt at a membership change waits for at least so many latencies. A change has up to three commits, and a wait for its members.
+/// An attempt at a membership change waits for at least so many latencies. A change has up to three commits, and a wait for its
+/// members.
 const CHANGE_LATENCIES: u64 = 8;
 
 const DOUBLINGS_MAX: u32 = 5;

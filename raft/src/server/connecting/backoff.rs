@@ -12,9 +12,9 @@ use backon::{BackoffBuilder as _, ExponentialBackoff, ExponentialBuilder};
 
 /// An endless sequence of delays.
 ///
-/// The step is `min`, twice that, and so on up to half of `max`. Each delay is drawn between the step and twice the step.
-/// So all delays lie within `min..=max`, and those at the maximum are spread over the upper half of the range. Nodes that
-/// lost the same peer at the same time therefore do not return to it at the same time.
+/// The step is `min`, twice that, and so on up to half of `max`. Each delay is drawn between the step and twice the step. So all
+/// delays are within `min..=max`, and those at the maximum are spread over the upper half of the range. Nodes that lost the same peer
+/// at the same time therefore do not return to it at the same time.
 ///
 /// ```
 /// use squall_raft::server::backoff::Backoff;

@@ -1,7 +1,7 @@
 //! Keeps the connections of a client with one cluster, and decides whether two members belong together.
 //!
-//! The id of a cluster does not tell that. A cluster may be founded anew under a fixed id, and a restored folder may be started on
-//! several machines. So the first member draws a random *origin*, which joining nodes take over. Plain servers and folders of
+//! The id of a cluster does not tell that. A cluster may be bootstrapped anew under a fixed id, and a restored folder may be started
+//! on several machines. So the first member draws a random *origin*, which joining nodes take over. Plain servers and folders of
 //! 37f09a7 have none.
 //!
 //! Not here: what a member does when it meets a copy of itself (`handle/bootstrap/split_detection.rs`).
@@ -90,7 +90,7 @@ pub(in crate::server) fn is_kin(
     is_member: impl Fn(NodeId) -> bool,
     theirs: &Status,
 ) -> bool {
-    // Handles draw their ids, so two foundings have no member in common.
+    // Handles draw their ids, so two bootstraps have no member in common.
     let shares_member = is_member(theirs.id) || theirs.members.iter().any(|member| is_member(member.id));
     cluster == theirs.cluster
         && match (origin, theirs.origin) {

@@ -5,7 +5,8 @@
 //! limit. Connections are made in parallel, but their handshakes follow one after the other. The reason is that a member
 //! keeps only the latest connection of its peer.
 //!
-//! Not here: the content of a handshake (`handshake`, [`crate::server::client`]), and the time of the next attempt ([`crate::server::backoff`]).
+//! Not here: the content of a handshake (`handshake`, [`crate::server::client`]), and the time of the next attempt
+//! ([`crate::server::backoff`]).
 
 use std::future::poll_fn;
 use std::io;
@@ -213,7 +214,7 @@ struct Race<'a, E: Env> {
     env: &'a E,
     span_ns: u64,
     waiting: std::vec::IntoIter<String>,
-    /// The time at which the next address is tried, even if others are under way.
+    /// The time at which the next address is tried, even if others are in flight.
     next_at: LocalTime,
     in_flight: Vec<Dial<'a, E::Stream>>,
 }

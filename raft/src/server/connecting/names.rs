@@ -59,7 +59,7 @@ type Lookup = Pin<Box<dyn Future<Output = io::Result<Vec<SocketAddr>>> + Send>>;
 struct Known {
     /// The addresses of the last successful lookup.
     addresses: Option<Vec<SocketAddr>>,
-    /// The result of the lookup under way, if there is one.
+    /// The result of the lookup in flight, if there is one.
     in_flight: Option<watch::Receiver<Option<LookupResult>>>,
 }
 
@@ -117,7 +117,7 @@ impl Names {
         Ok(tokio::time::timeout(TIMEOUT, answer).await.ok().and_then(Result::ok).unwrap_or(known))
     }
 
-    /// The known addresses, and the lookup under way. A new lookup begins if there is none.
+    /// The known addresses, and the lookup in flight. A new lookup begins if there is none.
     fn look_up(self: &Arc<Self>, name: &str) -> (Option<Vec<SocketAddr>>, watch::Receiver<Option<LookupResult>>) {
         let mut all = lock(&self.known);
         if all.len() >= NAMES_MAX && !all.contains_key(name) {

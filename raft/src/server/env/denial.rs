@@ -47,7 +47,7 @@ pub enum Flaw {
     /// The clock of the side that checks it is outside of its period of validity.
     #[error("has expired, or is not valid yet")]
     Expired,
-    /// No trusted authority has signed it.
+    /// No trusted CA has signed it.
     #[error("comes from an unknown CA")]
     UnknownAuthority,
     /// It states no role, or another one than *member* where a member is needed.
@@ -77,7 +77,7 @@ impl Denial {
         received.starts_with(&[TLS_HANDSHAKE, 3])
     }
 
-    /// The denial behind an error of a dial or a read, if there is one.
+    /// The denial that has caused an error of a dial or a read, if there is one.
     pub(in crate::server) fn of_error(error: &io::Error) -> Option<Self> {
         let inner = error.get_ref()?;
         #[cfg(feature = "tls")]
@@ -90,7 +90,7 @@ impl Denial {
 
 /// The denial that an error of rustls stands for, if it is about a certificate.
 ///
-/// A bad signature counts as an unknown authority, because its usual cause is an authority that was made anew under its old name.
+/// A bad signature counts as an unknown CA, because its usual cause is a CA that was made anew under its old name.
 #[cfg(feature = "tls")]
 pub(in crate::server) fn of_tls(error: &rustls::Error) -> Option<Denial> {
     use rustls::{AlertDescription as Alert, CertificateError as Invalid, Error};

@@ -167,8 +167,8 @@ pub trait Env: Clone + Send + Sync + 'static {
         AboutDisk::default()
     }
 
-    /// Called when the server has ended. Frees everything that the server reserved here, and its folder as soon as the
-    /// operation under way has ended. Must not wait.
+    /// Called when the server has ended. Frees everything that the server reserved here, and its folder as soon as the operation in
+    /// flight has ended. Must not wait.
     fn release(&self) {}
 
     /// Called when a server starts. Reserves so many of the files and connections that this environment may open, for the
@@ -214,7 +214,7 @@ impl DiskUsage {
 /// A description of a disk for operators.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AboutDisk {
-    /// The folder of the disk, if it lies in a file system.
+    /// The folder of the disk, if it is in a file system.
     pub folder: Option<PathBuf>,
     /// The operating system's error of the last operation that failed.
     pub failure: Option<String>,

@@ -12,7 +12,7 @@ use crate::node::request::Request;
 pub enum Role {
     /// May open sessions, send commands and queries, and ask for the members and the status.
     Client,
-    /// May send every request, such as a change of the members.
+    /// May send every request, such as a membership change.
     Operator,
     /// May send every request, and take part in Raft.
     Member,

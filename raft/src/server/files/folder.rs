@@ -310,8 +310,8 @@ fn check_unused(folder: &Path, log: &Path) -> Result<(), OpenError> {
     }
 }
 
-/// Renames an empty folder and back, so that the next sync of the folder around it writes the name. A folder that cannot
-/// be moved, because it lies on another device, was not made by us. Nor was a link, which a kill between the renames would lose.
+/// Renames an empty folder and back, so that the next sync of the folder around it writes the name. A folder that cannot be moved,
+/// because it is on another device, was not made by us. Nor was a link, which a kill between the renames would lose.
 fn name_anew(folder: &Path, log: &Path) -> Result<(), OpenError> {
     let aside = folder.join(LOG_ASIDE);
     let _ = fs::remove_dir(&aside); // left by a start that was killed

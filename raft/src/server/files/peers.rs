@@ -83,7 +83,8 @@ impl PeersFile {
         result
     }
 
-    /// Returns the lines that an operator has edited since the last call. If there are none, writes the member's addresses. This blocks.
+    /// Returns the lines that an operator has edited since the last call. If there are none, writes the member's addresses. This
+    /// blocks.
     ///
     /// # Errors
     /// Once for each mistake in the file, which then stays as it is.

@@ -55,7 +55,7 @@ impl Place {
         if path.join(LOG).is_dir() || is_server(&path) {
             return Ok(Self { log: path.join(LOG), server: Some(path) });
         }
-        // If the log is a link to another volume, the server's folder lies above the link.
+        // If the log is a link to another volume, the server's folder is above the link.
         let above = |log: &Path| log.parent().filter(|above| log.ends_with(LOG) && is_server(above)).map(Path::to_owned);
         let Some(server) = above(&named).or_else(|| above(&path)) else { return Ok(Self { log: path, server: None }) };
         let server = fs::canonicalize(&server).map_err(failed(&server, "found"))?;

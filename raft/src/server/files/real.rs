@@ -262,8 +262,8 @@ fn within_max(len: Option<u64>) -> io::Result<u64> {
     len.filter(|len| *len <= FILE_LEN_MAX).ok_or_else(|| ErrorKind::FileTooLarge.into())
 }
 
-/// Asks for a part of a file to be written back, and does not wait. Pages under way stay in memory. The result of the
-/// request does not matter, because the sync reports all errors.
+/// Asks for a part of a file to be written back, and does not wait. Pages in flight stay in memory. The result of the request does not
+/// matter, because the sync reports all errors.
 #[cfg(target_os = "linux")]
 fn begin_write_back(file: &File, offset: u64, len: u64) {
     let _ = rustix::fs::fadvise(file, offset, NonZeroU64::new(len), Advice::DontNeed);

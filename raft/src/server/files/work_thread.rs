@@ -25,7 +25,7 @@ impl WorkThread {
         result.await.ok()
     }
 
-    /// Lets the thread do a piece of work behind all earlier ones. `runtime` returns that of the server.
+    /// Lets the thread do a piece of work after all earlier ones. `runtime` returns that of the server.
     pub(in crate::server) fn begin(&self, runtime: &dyn Fn() -> Handle, work: Work) {
         let queue = &mut *lock(&self.0);
         let queue = queue.get_or_insert_with(|| {

@@ -41,7 +41,7 @@ pub enum BuildError {
     /// The settings, the folder and the cluster at the join address do not belong together.
     #[error("{0}")]
     Contradiction(String),
-    /// The node has found no cluster, or has not become a member. The next start goes on from there.
+    /// The node has found no cluster, or has not become a member. The next start continues from there.
     #[error("{0}")]
     Join(String),
     /// The node has halted while it started, for example at a damaged log.
@@ -211,15 +211,15 @@ impl<M: Replicated> Builder<M> {
     /// The address of any member, or one list that is the same on all machines.
     ///
     /// A node with an empty folder joins the cluster that it finds there. If the list names the node itself, and all others in it
-    /// answer that they have no cluster and the same list, one of them founds it. A name with several addresses, or a load balancer,
-    /// needs [`Self::expect_nodes`] for that. A node without any address founds a cluster of its own, unless a member of its former
-    /// cluster dials it within six [election timeouts](Self::election_timeout).
+    /// answer that they have no cluster and the same list, one of them bootstraps it. A name with several addresses, or a load
+    /// balancer, needs [`Self::expect_nodes`] for that. A node without any address bootstraps a cluster of its own, unless a member of
+    /// its former cluster dials it within six [election timeouts](Self::election_timeout).
     pub fn join(mut self, addresses: impl Addresses) -> Self {
         self.settings.list.extend(addresses.into_list());
         self
     }
 
-    /// The number of nodes of a new cluster. No node founds it before so many have answered. With it, one name for all nodes is
+    /// The number of nodes of a new cluster. No node bootstraps it before so many have answered. With it, one name for all nodes is
     /// enough for [`Self::join`], such as a headless Service of Kubernetes. It must be more than half of the nodes that start.
     pub fn expect_nodes(mut self, nodes: usize) -> Self {
         self.settings.expected = Some(nodes);
@@ -236,7 +236,7 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// With `false`, a node with an empty folder only joins, and never founds a cluster. Set it once the cluster exists: nodes
+    /// With `false`, a node with an empty folder only joins, and never bootstraps a cluster. Set it once the cluster exists: nodes
     /// whose volumes are all missing then fail, and do not serve an empty state. Default `true`.
     pub fn may_found(mut self, may_found: bool) -> Self {
         self.settings.may_found = may_found;
@@ -250,7 +250,7 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// Joins without a vote. Such a node founds no cluster.
+    /// Joins without a vote. Such a node bootstraps no cluster.
     pub fn learner(mut self) -> Self {
         self.settings.role = Role::Learner;
         self
@@ -262,8 +262,8 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// The id of the cluster. A folder or a join address of another cluster is then refused, and calls of its members are ignored.
-    /// By default the founder draws an id.
+    /// The id of the cluster. A folder or a join address of another cluster is then refused, and calls of its members are ignored. By
+    /// default the bootstrapper draws an id.
     pub fn cluster(mut self, cluster: ClusterId) -> Self {
         self.settings.cluster = Some(cluster);
         self
@@ -320,7 +320,7 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// Lets a member go on after its removal. It then passes calls on to the cluster. By default it shuts down.
+    /// Lets a member continue after its removal. It then passes calls on to the cluster. By default it shuts down.
     pub fn keep_running_when_removed(mut self) -> Self {
         self.settings.stops_when_removed = false;
         self
@@ -370,7 +370,7 @@ impl<M: Replicated> Builder<M> {
         self
     }
 
-    /// With `true`, no earlier cluster can know the address, so a founder does not wait for its calls.
+    /// With `true`, no earlier cluster can know the address, so a bootstrapper does not wait for its calls.
     #[doc(hidden)]
     pub const fn at_new_address(mut self, is_new: bool) -> Self {
         self.settings.may_be_expected = !is_new;

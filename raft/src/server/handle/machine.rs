@@ -156,8 +156,7 @@ pub trait Replicated: Sized + 'static {
     }
 }
 
-/// A [`StateMachine`] of bytes behind a [`Raft`]. It suits a state that is too large to be encoded at once, or that
-/// lies in a database.
+/// A [`StateMachine`] of bytes after a [`Raft`]. It suits a state that is too large to be encoded at once, or that is in a database.
 #[derive(Debug)]
 pub struct Raw<S>(std::marker::PhantomData<S>);
 

@@ -1,7 +1,7 @@
 //! A typed handle on one member of a cluster. It joins by one address, and takes commands and reads at any member.
 //!
-//! [`Raft`] is a [`Server`](super::Server) and a [`ClusterClient`] whose own member is a direct link. So sessions, repetitions and the search for
-//! the leader are those of every other client. It touches the outside through [`Env`] only, and a simulator can run it.
+//! [`Raft`] is a [`Server`](super::Server) and a [`ClusterClient`] whose own member is a direct link. So sessions, repetitions and the
+//! search for the leader are those of every other client. It touches the outside through [`Env`] only, and a simulator can run it.
 //!
 //! | job | modules |
 //! | --- | --- |
@@ -105,10 +105,10 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         self.untyped.within(limit).typed()
     }
 
-    /// The same member, whose commands only it may append, and only while it leads this term. So a decision of a deposed leader
-    /// never takes effect behind a command of its successor. [`Self::leadership`] tells the term.
+    /// The same member, whose commands only it may append, and only while it leads this term. So a decision of a deposed leader never
+    /// takes effect after a command of its successor. [`Self::leadership`] tells the term.
     ///
-    /// Otherwise a command fails with [`Refused::NotLeader`], and has no effect. One that is under way when the leadership ends fails
+    /// Otherwise a command fails with [`Refused::NotLeader`], and has no effect. One that is in flight when the leadership ends fails
     /// with [`Failure::Unknown`]: if it takes effect, its entry has this term. The same holds for commands through [`Self::client`].
     /// Reads, barriers and the calls of operators are not fenced.
     #[must_use]
@@ -132,7 +132,8 @@ impl<M: Replicated, E: Env> Raft<M, E> {
     /// Has a command carried out exactly once, whichever member leads.
     ///
     /// # Errors
-    /// After [`Failure::Unknown`], the command may have taken effect. After [`Failure::Answer`] it has. After any other, it never will.
+    /// After [`Failure::Unknown`], the command may have taken effect. After [`Failure::Answer`] it has. After any other, it never
+    /// will.
     pub async fn apply(&self, command: M::Command) -> Result<Done<M::Answer>, Failure> {
         #[cfg(feature = "metrics")]
         let began = self.untyped.inner.env.now();
@@ -145,8 +146,8 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         })
     }
 
-    /// Stops the member. It answers the requests that it has accepted, and a leader hands over first. The folder is free afterwards.
-    /// Later calls of any clone fail with [`Failure::Stopped`], but this one may be repeated.
+    /// Stops the member. It answers the requests that it has accepted, and a leader transfers leadership first. The folder is free
+    /// afterwards. Later calls of any clone fail with [`Failure::Stopped`], but this one may be repeated.
     ///
     /// # Errors
     /// [`Failure::Halted`] if the member had halted before. It is stopped nevertheless.
@@ -270,7 +271,7 @@ impl<M: Replicated, E: Env> Raft<M, E> {
         self.client()?.replace(old, address).await
     }
 
-    /// Carries out any change of the members: [`ClusterClient::change`].
+    /// Carries out any membership change: [`ClusterClient::change`].
     pub async fn change(&self, change: Change) -> Result<(), Failure> {
         self.client()?.change(change).await
     }
@@ -340,7 +341,7 @@ impl<E: Env> ClusterClient<E> {
     }
 
     /// Like [`Self::read_local`], at a state that includes the entry with an index. It waits for that entry without polling. So a
-    /// stream follows the state by asking for the entry behind that of its last answer.
+    /// stream follows the state by asking for the entry after that of its last answer.
     ///
     /// # Errors
     /// As [`Self::read`] and [`Self::wait_applied`].

@@ -34,7 +34,7 @@ impl<T: PartialEq> ProgressTimeout<T> {
         }
     }
 
-    /// Notes that work without figures is under way.
+    /// Notes that work without figures is in flight.
     pub fn work(&mut self, now: LocalTime) {
         self.worked_at = now.min(self.reached_at.plus_ns(if mutant!(TimeoutDespiteProgress) { 0 } else { WORK_NS }));
     }

@@ -86,8 +86,8 @@ pub struct Limits {
     pub redial_max_ns: u64,
     /// Failed dials in a row after which messages for the peer are dropped and not kept. Default 3.
     pub breaker_failures: NonZeroU32,
-    /// Time limit for each step of a shutdown: answering the requests under way, sending the answers, and ending the
-    /// tasks. Default 2 s each, or twice the longest election timeout if that is more.
+    /// Time limit for each step of a shutdown: answering the requests in flight, sending the answers, and ending the tasks. Default 2
+    /// s each, or twice the longest election timeout if that is more.
     pub drain_ns: u64,
 }
 

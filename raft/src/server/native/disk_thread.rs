@@ -162,7 +162,7 @@ impl DiskThread {
         AboutDisk { folder: (!is_in_memory).then(|| folder.clone()), failure: lock(failure).clone() }
     }
 
-    /// Releases the folder: now, or as soon as the operation under way has ended. Does not wait. Every later operation fails.
+    /// Releases the folder: now, or as soon as the operation in flight has ended. Does not wait. Every later operation fails.
     pub(in crate::server) fn release(&self) {
         self.0.0.release();
     }

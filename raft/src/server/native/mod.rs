@@ -55,8 +55,8 @@ pub struct Native {
     runtime: Arc<OnceLock<Handle>>,
 }
 
-/// The time since this machine was started. It goes on while the machine is suspended, so a leader that was suspended knows that
-/// its lease has ended. A hypervisor that pauses the machine may stop it, and the machine cannot tell.
+/// The time since this machine was started. It continues while the machine is suspended, so a leader that was suspended knows that its
+/// lease has ended. A hypervisor that pauses the machine may stop it, and the machine cannot tell.
 #[cfg(target_os = "linux")]
 fn running() -> Duration {
     let now = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);

@@ -17,8 +17,8 @@ use crate::server::env::tasks::lock;
 /// Bytes that may be on their way in each direction of a connection.
 const PIPE_BYTES: usize = 256 << 10;
 
-/// A network within one process. Any text is an address, but a change of the members takes only the form `host:port`.
-/// Clones are the same network.
+/// A network within one process. Any text is an address, but a membership change takes only the form `host:port`. Clones are the same
+/// network.
 ///
 /// All links work at first. A cut breaks the open connections of a link in both directions, and refuses new ones. An address can
 /// always reach itself.

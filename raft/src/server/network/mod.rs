@@ -49,8 +49,8 @@ pub use super::env::rights::{Identity, Role};
 /// The future of a network's operation. It may be dropped at any time.
 pub type Operation<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
-/// Listens for connections and dials them. The meaning of an address is up to the network, but a change of the
-/// members takes only the form `host:port`.
+/// Listens for connections and dials them. The meaning of an address is up to the network, but a membership change takes only the form
+/// `host:port`.
 ///
 /// A network that wraps another one must pass on all methods.
 pub trait Network: Send + Sync + 'static {

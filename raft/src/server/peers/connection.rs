@@ -230,7 +230,7 @@ impl<S: StateMachine + Send + 'static, E: Env> StreamReader<S, E> {
         self.lanes.call();
     }
 
-    /// Hands over every message that has arrived completely. Returns their number, or `None` if the connection must end.
+    /// Passes on every message that has arrived completely. Returns their number, or `None` if the connection must end.
     fn take_all(&self, receiver: &mut Receiver) -> Option<u64> {
         let mut frames = 0;
         loop {

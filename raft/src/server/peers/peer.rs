@@ -8,9 +8,9 @@
 //!            +---- the peer dialled ----------+
 //! ```
 //!
-//! Both sides may dial at once. Then the connection that the member with the smaller id dialled stays. While its own dial
-//! is under way, that member lets the peer's connection wait, and takes it only if its own dial fails. The other member
-//! drops its own connection as soon as the peer's arrives.
+//! Both sides may dial at once. Then the connection that the member with the smaller id dialled stays. While its own dial is in
+//! flight, that member lets the peer's connection wait, and takes it only if its own dial fails. The other member drops its own
+//! connection as soon as the peer's arrives.
 //!
 //! A peer that dials again has lost the present connection. So a newer connection always replaces an older one of the same side.
 //!

@@ -5,8 +5,8 @@
 //! A member that has missed a change does not know the new members, and one of them may lead. So a server without a leader also lets
 //! nodes of its cluster in that it does not know. It learns their addresses from the log that they bring.
 //!
-//! Any server lets an unknown node in that takes both for members. One of the two is about to found a second cluster, or has done so,
-//! and their greetings show that.
+//! Any server lets an unknown node in that takes both for members. One of the two is about to bootstrap a second cluster, or has done
+//! so, and their greetings show that.
 //! Not here: the connection to a peer ([`super::peer`]), the order of its addresses ([`super::addresses`]).
 
 use std::collections::BTreeMap;

@@ -65,7 +65,7 @@ pub enum State {
         /// The time of the next trial.
         until: LocalTime,
     },
-    /// One trial is under way.
+    /// One trial is in flight.
     HalfOpen,
 }
 

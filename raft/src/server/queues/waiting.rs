@@ -1,9 +1,9 @@
 //! Requests that wait for the node. Those that arrive while it is busy are handed over together.
 //!
-//! No request waits for a batch to fill up. A task that brings a request takes the node's lock as soon as it can get it.
-//! It then hands over all requests that have arrived meanwhile, including those of other tasks. So batches grow with the
-//! load of the node. Callers in the node's own process each bring one request, so a busy node first lets the other ready tasks
-//! run. The queue is bounded, because a place for each answer is reserved before.
+//! No request waits for a batch to fill up. A task that brings a request takes the node's lock as soon as it can get it. It then
+//! passes on all requests that have arrived meanwhile, including those of other tasks. So batches grow with the load of the node.
+//! Callers in the node's own process each bring one request, so a busy node first lets the other ready tasks run. The queue is
+//! bounded, because a place for each answer is reserved before.
 //!
 //! Not here: how the node handles a batch ([`crate::node`]).
 

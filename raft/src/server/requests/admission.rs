@@ -105,7 +105,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.env.work_apart(move || {
             // The state machine refuses the snapshot if its check has not ended well.
             drop(catch_unwind(AssertUnwindSafe(check)));
-            // The queue has room for each operation under way. It is closed after a shutdown.
+            // The queue has room for each operation in flight. It is closed after a shutdown.
             drop(queue.try_send(first));
         });
     }

@@ -3,8 +3,8 @@
 //! A place for the answer is reserved before the next request is read. So a client that sends requests and reads no
 //! answers is not read any more, and no queue grows. Requests that arrive together are handed to the node together.
 //!
-//! Not here: how answers are sent ([`crate::server::queues::answers`]), how the state machine treats sessions ([`crate::applier`]). The
-//! other end: [`crate::server::client`].
+//! Not here: how answers are sent ([`crate::server::queues::answers`]), how the state machine treats sessions ([`crate::applier`]).
+//! The other end: [`crate::server::client`].
 
 use std::sync::Arc;
 

@@ -81,8 +81,8 @@ where
     E: Env,
     T: AsyncWrite + Unpin,
 {
-    /// Sends the encoded answers, and behind them the last answer of a batch. That one may be long. If there is no room
-    /// for it, it waits, and is not in memory meanwhile.
+    /// Sends the encoded answers, and after them the last answer of a batch. That one may be long. If there is no room for it, it
+    /// waits, and is not in memory meanwhile.
     async fn finish(&mut self, mut last: Ready) -> bool {
         let room = &self.shared.room;
         if let (Some(bytes), Some((ticket, query))) = (room.needed(&last.reply), &last.query) {
@@ -133,7 +133,7 @@ where
         self.send().await
     }
 
-    /// Counts the frame that was encoded behind so many bytes.
+    /// Counts the frame that was encoded after so many bytes.
     fn count_frame(&self, before: usize) {
         add(&self.shared.counters.frames_sent, 1);
         add(&self.shared.counters.bytes_sent, (self.bytes.len() - before) as u64);

@@ -1,4 +1,4 @@
-//! The state machine's work beside the node.
+//! The state machine's work in the background.
 //!
 //! The node's lock is free while commands are applied, so votes and heartbeats do not wait for them. Queries do: the state
 //! machine serves one or the other, in turns.
@@ -66,8 +66,8 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.carry_out(self.env.now(), &mut state);
     }
 
-    /// Runs a read on the thread of the state machine, so that consensus goes on meanwhile. The caller has the turn.
-    /// Gives the query back if the state machine is not there.
+    /// Runs a read on the thread of the state machine, so that consensus continues meanwhile. The caller has the turn. Gives the query
+    /// back if the state machine is not there.
     ///
     /// A read changes nothing, so its panic is the caller's and does not halt the node.
     pub(in crate::server) fn read_in_background<Q: Send + 'static, R: Send + 'static>(
@@ -123,7 +123,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         state
     }
 
-    /// Gives read access to the node and its state machine. Waits for the job under way.
+    /// Gives read access to the node and its state machine. Waits for the job in flight.
     pub(in crate::server) fn inspect<R>(&self, look: impl FnOnce(&Node<S>) -> R) -> R {
         let mut state = self.state();
         while state.halted.is_none() && state.node.core().is_some() && state.node.applier().is_none() {

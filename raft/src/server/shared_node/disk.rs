@@ -63,7 +63,7 @@ async fn execute<E: Env>(env: &E, what: DiskOp) -> Result<DiskReply, DiskError> 
     if crate::node::is_pause(&what) { Ok(DiskReply::Bytes(bytes::Bytes::new())) } else { env.disk(what).await }
 }
 
-/// A disk operation under way.
+/// A disk operation in flight.
 struct Begun<F> {
     op: OpId,
     future: Pin<Box<F>>,

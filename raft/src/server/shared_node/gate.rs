@@ -1,6 +1,7 @@
 //! Keeps commands and snapshots out of a cluster while a member could not read them.
 //!
-//! The driver carries bytes. A [handle](crate::server::handle) knows their types, and tells the driver what it needs through a [`Gate`].
+//! The driver carries bytes. A [handle](crate::server::handle) knows their types, and tells the driver what it needs through a
+//! [`Gate`].
 //! Not here: how members learn each other's versions (`handle/survey`).
 
 use std::any::Any;

@@ -1,8 +1,8 @@
 //! The node behind a lock. A task with an input takes the lock, hands the input to the node, and carries out the effects.
 //!
-//! There is no inbox. The task that read a message, finished a disk operation or saw a deadline pass takes the lock
-//! itself. So nothing queues in front of the node, and back-pressure is that of the stream. Only clients' requests queue
-//! while the lock is taken. The next task that gets the lock hands them over together ([`super::queues::waiting`]).
+//! There is no inbox. The task that read a message, finished a disk operation or saw a deadline pass takes the lock itself. So nothing
+//! queues in front of the node, and back-pressure is that of the stream. Only clients' requests queue while the lock is taken. The
+//! next task that gets the lock passes them on together ([`super::queues::waiting`]).
 //!
 //! All effects are carried out under the lock and in their order, and none of them waits. A message goes into a peer's
 //! lane, and an operation into the disk's queue. An answer goes into a place that was reserved before the request was accepted.
@@ -134,7 +134,7 @@ pub(super) struct NodeState<S: StateMachine> {
     /// The details of a halt that neither the state machine nor a store describes.
     pub(super) last_words: Option<String>,
     pub(super) stopping: bool,
-    /// True if the state machine works beside the node, or is about to.
+    /// True if the state machine works in the background, or is about to.
     pub(super) applies: bool,
     /// The threads that wait for a look at the state machine.
     pub(super) inspectors: usize,

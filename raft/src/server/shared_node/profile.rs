@@ -41,7 +41,7 @@ pub(in crate::server) struct Profile {
     pub lacks_room: Arc<AtomicBool>,
     /// True while the state machine of a restored cluster has not learned of that.
     pub awaits_epoch: Arc<AtomicBool>,
-    /// True if queries of clients run beside the node, as commands do.
+    /// True if queries of clients run in the background, as commands do.
     pub has_slow_queries: bool,
     /// See [`Node::snapshot_in_proportion`](crate::node::Node::snapshot_in_proportion).
     pub snapshots_in_proportion: bool,

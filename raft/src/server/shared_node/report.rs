@@ -1,8 +1,8 @@
 //! Log lines for operators: the present leader, the reason for a missing one, unreachable members, and why a node has halted.
 //!
-//! Lines go to `tracing` with the target `squall`. The level `error` is for problems that need a person, and `warn` for
-//! those that keep the cluster from serving. The level `info` is for changes of the members that serve. So
-//! `RUST_LOG=info` is quiet while all is well.
+//! Lines go to `tracing` with the target `squall`. The level `error` is for problems that need a person, and `warn` for those that
+//! keep the cluster from serving. The level `info` is for membership changes that serve. So `RUST_LOG=info` is quiet while all is
+//! well.
 //!
 //! Not here: single observations, for developers ([`crate::server::tap::Tracing`]); counters ([`crate::server::stats`]).
 

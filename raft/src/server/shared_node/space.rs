@@ -18,7 +18,7 @@ pub trait Space: fmt::Debug + Send + Sync + RefUnwindSafe {
     /// [`Refused::NoRoom`](crate::node::request::Refused::NoRoom).
     fn may_propose(&self, command: &[u8]) -> bool;
 
-    /// Returns whether a follower may take this command into its log. Otherwise it lags, and the leader keeps trying. Nothing behind
+    /// Returns whether a follower may take this command into its log. Otherwise it lags, and the leader keeps trying. Nothing after
     /// the command is committed while a majority refuses it, so the leader should stop first.
     fn may_store(&self, command: &[u8]) -> bool;
 

@@ -1,4 +1,4 @@
-//! The node's side of a shutdown: it refuses requests, answers the open ones, and hands its leadership over.
+//! The node's side of a shutdown: it refuses requests, answers the open ones, and transfers leadership.
 //!
 //! Not here: the order of these steps ([`Server::shutdown`](crate::Server::shutdown)).
 
@@ -32,7 +32,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.until(|state| state.open.is_empty() || !waits(state.node.backlog())).await;
     }
 
-    /// Hands the leadership over, if the node has it, and waits for the end of that.
+    /// Transfers leadership, if the node has it, and waits for the end of that.
     pub(in crate::server) async fn hand_over(&self, within_ns: u64) {
         // `None` if the node does not lead.
         let is_transferring = |state: &NodeState<S>| match state.node.core().filter(|_| state.halted.is_none())?.role() {
@@ -56,7 +56,7 @@ impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {
         self.until(|state| state.halted.is_some()).await;
     }
 
-    /// Returns whether the state machine works beside the node.
+    /// Returns whether the state machine works in the background.
     pub(in crate::server) fn applies(&self) -> bool {
         self.state().applies
     }

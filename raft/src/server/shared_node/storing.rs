@@ -13,7 +13,7 @@ use crate::process::OpId;
 use crate::server::env::Env;
 use crate::store::log_store::LogOp;
 
-/// The most operations that a node has under way at its log store: a write and a read.
+/// The most operations that a node has in flight at its log store: a write and a read.
 const LOG_OPS: usize = 2;
 
 impl<S: StateMachine + Send + 'static, E: Env> SharedNode<S, E> {

@@ -23,7 +23,8 @@ const READ_BYTES: u64 = 1 << 20;
 /// Give it the stores with which the member has run. They are only read. Start no member in the copy.
 ///
 /// # Errors
-/// If `out` has files, the log store does not fit the folder or is damaged, or a read or a write fails. `revive` refuses a partial copy.
+/// If `out` has files, the log store does not fit the folder or is damaged, or a read or a write fails. `revive` refuses a partial
+/// copy.
 pub fn export_stores(
     member: &mut Folder,
     log: Option<&mut dyn LogStore>,

@@ -1,7 +1,7 @@
 //! The built-in log as the [`Storage`] of a [`RawNode`](crate::compat::ready::RawNode).
 //!
-//! Two files lie beside the segments: `settings` and `snapshot`. Each is replaced as a whole. The log begins before the settings are
-//! written, so settings without a log prove that it was lost.
+//! Two files are stored beside the segments: `settings` and `snapshot`. Each is replaced as a whole. The log begins before the
+//! settings are written, so settings without a log prove that it was lost.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;

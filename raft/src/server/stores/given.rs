@@ -48,7 +48,7 @@ impl GivenStores {
         self.has_log.load(Ordering::Acquire)
     }
 
-    /// Returns whether the next call would reach the log store. This waits for a call under way.
+    /// Returns whether the next call would reach the log store. This waits for a call in flight.
     pub fn is_log_open(&self) -> bool {
         lock(&self.log).is_some()
     }
@@ -66,7 +66,7 @@ impl GivenStores {
         lock(&self.failure).clone()
     }
 
-    /// Runs an operation of the log store. A store that has failed is closed, so that a call behind it does not reach it.
+    /// Runs an operation of the log store. A store that has failed is closed, so that a call after it does not reach it.
     pub fn run(&self, op: &LogOp) -> io::Result<LogReply> {
         let log = &mut *lock(&self.log);
         let store = log.as_mut().ok_or_else(|| io::Error::other("it is closed"))?;
@@ -92,7 +92,7 @@ impl GivenStores {
         })
     }
 
-    /// Drops the stores. No operation may be under way.
+    /// Drops the stores. No operation may be in flight.
     pub fn close(&self) {
         close(&mut lock(&self.log));
         close(&mut lock(&self.snapshots));

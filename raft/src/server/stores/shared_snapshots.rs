@@ -7,7 +7,7 @@ use crate::types::{ClusterId, LogId};
 
 /// A node's own [`SnapshotStore`], with copies in one that all members share.
 ///
-/// A new node starts from the newest intact copy, so the leader sends it only the entries behind that. A node removes its copies with
+/// A new node starts from the newest intact copy, so the leader sends it only the entries after that. A node removes its copies with
 /// its own snapshots. It never depends on them, so errors of the shared store are only logged.
 #[derive(Clone, Debug)]
 pub struct SharedSnapshots<O, S> {

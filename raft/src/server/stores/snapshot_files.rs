@@ -26,7 +26,7 @@ pub(super) struct SnapshotFiles {
     store: Box<dyn SnapshotStore>,
     /// The draft, and its length so far. A node writes one at a time.
     draft: Option<(FileName, u64, Box<dyn SnapshotSink>)>,
-    /// The snapshot that was read last, and the offset behind that read.
+    /// The snapshot that was read last, and the offset after that read.
     reader: Option<(LogId, u64, Box<dyn Read + Send>)>,
     /// True if the folder had no log when it was listed last.
     was_fresh: bool,

@@ -186,7 +186,7 @@ fn checksum(header: &[u8], payload: &[u8]) -> u32 {
 #[derive(Clone, Debug)]
 pub struct Decoder {
     received: BytesMut,
-    /// True behind a part of a message, if another one follows.
+    /// True after a part of a message, if another one follows.
     is_within_message: bool,
     payload_bytes_max: u32,
     failed: Option<FrameError>,
@@ -201,8 +201,8 @@ impl Decoder {
 
     /// The buffer to which the reader appends received bytes.
     ///
-    /// It has free space for the rest of the frame under way, and always for a few small frames. So a reader that fills
-    /// the spare capacity reads a frame with few calls.
+    /// It has free space for the rest of the frame in flight, and always for a few small frames. So a reader that fills the spare
+    /// capacity reads a frame with few calls.
     pub fn buffer(&mut self) -> &mut BytesMut {
         let rest = self.frame_len().saturating_sub(self.received.len());
         if self.received.capacity() - self.received.len() < rest.max(ROOM_BYTES_MIN) {
@@ -288,7 +288,7 @@ impl Decoder {
         Ok((kind, found as usize))
     }
 
-    /// The length of the frame under way, as far as it is known and allowed.
+    /// The length of the frame in flight, as far as it is known and allowed.
     fn frame_len(&self) -> usize {
         match self.received.first_chunk::<HEADER_LEN>().map(|header| self.check(header)) {
             Some(Ok((_, payload_len))) => HEADER_LEN + payload_len,

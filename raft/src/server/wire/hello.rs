@@ -66,13 +66,13 @@ pub(in crate::server) struct Introduction {
     /// A digest of its list.
     #[prost(fixed64, optional, tag = "4")]
     pub list: Option<u64>,
-    /// A digest of the nodes with which it is ready to found a cluster.
+    /// A digest of the nodes with which it is ready to bootstrap a cluster.
     #[prost(fixed64, optional, tag = "5")]
     pub bootstrappers: Option<u64>,
     /// True if its server does not run yet.
     #[prost(bool, tag = "6")]
     pub is_starting: bool,
-    /// True if it leaves the founding to another node, or its place to a copy of its folder.
+    /// True if it leaves the bootstrap to another node, or its place to a copy of its folder.
     #[prost(bool, tag = "7")]
     pub yields: bool,
     /// In an answer: the address that the question came from.

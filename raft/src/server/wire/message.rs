@@ -484,7 +484,8 @@ pub(super) struct PeerMirror {
     incarnation: Option<u64>,
 }
 
-/// Decodes a message; `None` if its kind is one of a later release. Refuses one with too many entries before that, because their mirrors alone would take much memory.
+/// Decodes a message; `None` if its kind is one of a later release. Refuses one with too many entries before that, because their
+/// mirrors alone would take much memory.
 pub(in crate::server) fn decode_message(payload: impl super::Payload) -> Result<Option<Message>, WireError> {
     // An entry takes at least two bytes, so the entries of a short payload need not be counted.
     let is_short = payload.remaining() <= 2 * ENTRIES_MAX;

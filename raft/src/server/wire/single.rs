@@ -26,7 +26,7 @@ pub enum DecodeError {
 }
 
 impl Message {
-    /// Encodes the message as Protobuf behind a header with a checksum. Later releases read these bytes.
+    /// Encodes the message as Protobuf after a header with a checksum. Later releases read these bytes.
     ///
     /// # Panics
     /// If the message has 4 GiB or more.

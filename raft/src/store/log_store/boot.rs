@@ -5,7 +5,7 @@
 //!                                    +- one of this node --------> read all records --------+
 //! ```
 //!
-//! The folder and the store belong together. The [marker](MARKER) is made behind the first state and before any other batch. So a
+//! The folder and the store belong together. The [marker](MARKER) is made after the first state and before any other batch. So a
 //! marker proves that there was a state, and a batch proves that there was a marker. A start that is refused changes nothing.
 
 use std::collections::VecDeque;
@@ -23,11 +23,11 @@ use crate::store::snapshot::{SnapshotHeader, aside_name, file_name};
 use crate::store::{Identity, Options, Recovered, StoreError};
 use crate::types::LogId;
 
-/// A start under way.
+/// A start in flight.
 #[derive(Clone, Debug)]
 pub(in crate::store) struct Opening {
     options: Options,
-    /// The operation under way, for messages.
+    /// The operation in flight, for messages.
     pub doing: &'static str,
     files: Vec<(FileName, u64)>,
     state: State,

@@ -1,4 +1,4 @@
-//! An open log in a [`LogStore`](super::LogStore): its queue, the batch under way, and the entries to read back.
+//! An open log in a [`LogStore`](super::LogStore): its queue, the batch in flight, and the entries to read back.
 //!
 //! A truncation or a purge is a batch of its own. So no batch replaces a record that the state before it counts, and a crash in the
 //! middle of a batch loses nothing. The store gets its calls in their order, so a read finds all that was handed out before it.
@@ -18,13 +18,13 @@ use crate::types::{IoId, LogIndex};
 
 #[derive(Clone, Debug)]
 pub(in crate::store) struct OutsideLog {
-    /// The state behind the last batch that was handed out.
+    /// The state after the last batch that was handed out.
     state: State,
     pub queue: VecDeque<(IoId, Item)>,
-    /// The last id in the batch under way.
+    /// The last id in the batch in flight.
     writing: Option<IoId>,
     wanted: VecDeque<LogIndex>,
-    /// The first index of the read under way, and the index behind the log at that time.
+    /// The first index of the read in flight, and the index after the log at that time.
     reading: Option<(u64, u64)>,
     /// The bytes of all records of this boot.
     pub written_bytes: u64,
@@ -48,7 +48,7 @@ impl OutsideLog {
         }
     }
 
-    /// The next batch, if values wait and none is under way.
+    /// The next batch, if values wait and none is in flight.
     pub fn next_write(&mut self) -> Option<LogOp> {
         if self.writing.is_some() {
             return None;
@@ -83,7 +83,7 @@ impl OutsideLog {
         Some(LogOp(Call::Write(LogBatch { records, state: state.encode(), kept: state.kept() })))
     }
 
-    /// The next read, if a request waits and none is under way.
+    /// The next read, if a request waits and none is in flight.
     pub fn next_read(&mut self) -> Option<LogOp> {
         let kept = self.state.kept();
         while self.reading.is_none() {
@@ -97,7 +97,7 @@ impl OutsideLog {
         None
     }
 
-    /// Takes the end of the batch under way.
+    /// Handles the completion of the batch in flight.
     pub fn written(&mut self, result: io::Result<LogReply>) -> Result<StoreEvent, Stop> {
         let doing = "writing a batch";
         match (result.map_err(|error| Stop::failed(doing, &error))?.0, self.writing.take()) {
@@ -106,7 +106,7 @@ impl OutsideLog {
         }
     }
 
-    /// Takes the end of the read under way.
+    /// Handles the completion of the read in flight.
     pub fn read(&mut self, result: io::Result<LogReply>) -> Result<StoreEvent, Stop> {
         let doing = "reading an entry back";
         let (Answer::Records(records), Some((first, end))) =

@@ -169,7 +169,7 @@ pub(crate) fn without_panic<T>(work: impl FnOnce() -> T) -> io::Result<T> {
     })
 }
 
-/// The reason why a node cannot go on with its log store.
+/// The reason why a node cannot continue with its log store.
 #[derive(Clone, Debug)]
 pub(crate) struct Stop {
     /// The kind of failure, in a few fixed words.

@@ -3,10 +3,9 @@
 //! If the power fails during an overwrite, the old bytes may turn into garbage, even if the new ones are the same. So
 //! acknowledged bytes are first saved in a file of their own (InnoDB calls this a doublewrite buffer).
 //!
-//! The file is named like an unfinished segment, and every release treats it as one. It begins with a sector in the layout
-//! of a segment's header, which tells the frame's place. Then follows the frame as it lies in the log. In the header,
-//! `previous` is the segment, `chain` and `sequence` are those of the frame, and `file_bytes` is the offset up to which
-//! zeros belong behind it.
+//! The file is named like an unfinished segment, and every release treats it as one. It begins with a sector in the layout of a
+//! segment's header, which tells the frame's place. Then follows the frame as it is in the log. In the header, `previous` is the
+//! segment, `chain` and `sequence` are those of the frame, and `file_bytes` is the offset up to which zeros belong after it.
 //!
 //! Not here: the moments when it is written and needed ([`super::ending`]).
 
@@ -63,7 +62,7 @@ impl Backup {
             file_bytes: self.zeros_to,
             ..*newest
         };
-        // One write for both parts: the loss of a misdirected write is noticed only if something lies behind it.
+        // One write for both parts: the loss of a misdirected write is noticed only if something is after it.
         let bytes = [&header.encode()[..], &self.frame].concat().into();
         let file = || self.file.clone();
         [DiskOp::Create { file: file() }, DiskOp::Write { file: file(), offset: 0, bytes }, DiskOp::Sync { file: file() }]
@@ -97,7 +96,7 @@ impl Backup {
         self.chain == at.chain && self.sequence == at.sequence
     }
 
-    /// Returns whether its boot found a frame of another boot torn, behind the last frame `at`, and began to erase it.
+    /// Returns whether its boot found a frame of another boot torn, after the last frame `at`, and began to erase it.
     pub(super) fn erases(&self, at: &Cursor, written_by: BootNumber) -> bool {
         self.is_of(at) && self.boot > written_by
     }

@@ -1,4 +1,4 @@
-//! The segments that a log lies in, and the one that a recovery is reading.
+//! The segments that a log is stored in, and the one that a recovery is reading.
 //!
 //! The header of each segment names the segment before it. From the newest one back they form a chain. The chain ends at
 //! the log's beginning, or where older segments were removed because everything in them was purged.
@@ -56,7 +56,7 @@ impl Link {
     /// Returns whether its header names the segment that was made before it. If not, the chain ends here.
     ///
     /// # Errors
-    /// If that segment lies between this one and the one that it names.
+    /// If that segment is between this one and the one that it names.
     pub(super) fn follows(&self, earlier: &Listed) -> Result<bool, StoreError> {
         let before = self.header.previous;
         if earlier.segment.unique > before {
@@ -94,7 +94,7 @@ impl Chain {
         &self.links[self.at]
     }
 
-    /// The segment behind it.
+    /// The segment after it.
     pub(super) fn next(&self) -> Option<&Link> {
         self.links.get(self.at + 1)
     }
@@ -110,7 +110,7 @@ impl Chain {
         self.bytes_after
     }
 
-    /// Goes on to the next segment.
+    /// Proceeds to the next segment.
     pub(super) fn advance(&mut self) {
         self.bytes_after = self.bytes_after.saturating_sub(self.current().listed.bytes);
         self.at += 1;

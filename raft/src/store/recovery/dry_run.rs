@@ -32,7 +32,7 @@ pub struct Forecast {
     pub damaged: Vec<LogId>,
     /// Number of frames that would be read.
     pub frames: u64,
-    /// Segments that the log lies in, oldest first.
+    /// Segments that the log is stored in, oldest first.
     pub segments: Vec<FileName>,
     /// Length of the torn write that would be overwritten.
     pub torn_bytes: u64,
@@ -52,7 +52,7 @@ impl DryRun {
         (Self { recovery: Recovery { counts: true, ..recovery } }, first)
     }
 
-    /// Takes the result of the operation under way. Returns the next one, which only reads, or the forecast.
+    /// Handles the result of the operation in flight. Returns the next one, which only reads, or the forecast.
     ///
     /// # Errors
     /// Those of a recovery.
@@ -86,13 +86,13 @@ impl DryRun {
         }
     }
 
-    /// Returns whether an entry that was read changes the members behind an index.
+    /// Returns whether an entry that was read changes the members after an index.
     #[must_use]
     pub fn changes_members_behind(&self, index: LogIndex) -> bool {
         self.recovery.replay.changes_members_behind(index)
     }
 
-    /// Offset behind the last frame that was read, in the current segment.
+    /// Offset after the last frame that was read, in the current segment.
     #[must_use]
     pub const fn offset(&self) -> u64 {
         self.recovery.reader.offset()

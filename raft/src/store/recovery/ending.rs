@@ -62,7 +62,7 @@ impl Recovery {
         if tail.is_followed && !self.was_erasing(&tail) { self.judge_followed(tail) } else { self.decide(&tail) }
     }
 
-    /// Returns whether a recovery was writing zeros over the suspect when the power failed. Then torn zeros lie behind it.
+    /// Returns whether a recovery was writing zeros over the suspect when the power failed. Then torn zeros are after it.
     fn was_erasing(&self, tail: &Tail) -> bool {
         // `TornTailKept` never erases, and knows nothing of it.
         mutant!(self.options, TornTailKept, return false);
@@ -128,8 +128,7 @@ impl Recovery {
         Ok(self.repair(ops))
     }
 
-    /// Replays a frame with a damaged payload if a backup holds the frame behind it. That proves that the damaged frame was
-    /// synced.
+    /// Replays a frame with a damaged payload if a backup holds the frame after it. That proves that the damaged frame was synced.
     fn take_vouched(&mut self, tail: &Tail) -> Result<(), StoreError> {
         if let Suspect::Payload(frame) = &tail.suspect
             && self.backups.iter().any(|backup| backup.vouches_for(frame))
@@ -159,8 +158,8 @@ impl Recovery {
         Ok(true)
     }
 
-    /// Adds a witness behind the last frame. That frame cannot prove by itself that it was synced, and the data that proves
-    /// it will be overwritten.
+    /// Adds a witness after the last frame. That frame cannot prove by itself that it was synced, and the data that proves it will be
+    /// overwritten.
     fn add_witness(&mut self) {
         let cursor = self.reader.cursor();
         let state = [Persist::HardState(self.replay.hard_state)];
@@ -202,7 +201,7 @@ impl Recovery {
         ops
     }
 
-    /// Writes the last frame again, and zeros behind it.
+    /// Writes the last frame again, and zeros after it.
     fn renew_end(&self, last: &LastFrame) -> VecDeque<DiskOp> {
         let Link { listed, header } = self.chain.current();
         let (place, offset, bytes) = (last.place, last.place.cursor.offset, || last.bytes.clone());

@@ -1,4 +1,4 @@
-//! The last frame that a recovery has replayed, and what it needs before the log goes on.
+//! The last frame that a recovery has replayed, and what it needs before the log continues.
 //!
 //! Not here: the reasons (see the doc of [`super`]), the operations that write it again ([`super::ending`]).
 
@@ -25,7 +25,7 @@ pub(super) enum State {
     Unstamped,
     /// A payload is damaged.
     Damaged,
-    /// A payload is damaged and a stamp is gone. Only the data behind the frame proves that it was synced.
+    /// A payload is damaged and a stamp is gone. Only the data after the frame proves that it was synced.
     NeedsWitness,
     /// The segment lacks it. It is a witness, or comes from a backup.
     Missing,

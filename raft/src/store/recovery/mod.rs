@@ -19,15 +19,15 @@
 //! # Which segments are needed
 //!
 //! Each segment's header names the one before it, so they form a chain. Older segments are left over from an interrupted removal, and
-//! are removed. A segment that is missing from the chain, or lies between two of its segments, stops the store.
+//! are removed. A segment that is missing from the chain, or is between two of its segments, stops the store.
 //!
 //! # Torn write or rot?
 //!
 //! If the power fails, every sector of a write that was not synced ends up in one of these states:
 //!
-//! - old: as before the write (behind the old end of the file: absent, or zeros)
+//! - old: as before the write (after the old end of the file: absent, or zeros)
 //! - new
-//! - new up to some byte, and old behind it
+//! - new up to some byte, and old after it
 //! - garbage
 //!
 //! Synced writes are untouched. The writer follows these rules:
@@ -35,7 +35,7 @@
 //! - It writes a frame only after the frame before it is synced.
 //! - Frames do not share sectors.
 //! - It makes a segment only after all frames before it are synced.
-//! - Only zeros lie behind the last frame.
+//! - Only zeros are after the last frame.
 //!
 //! So *only the last frame of the newest segment can be torn*, and a torn frame was never acknowledged. Zeros that are
 //! written ahead of the next frame may be torn into garbage, too. Nothing else is being written then, and the garbage looks
@@ -54,15 +54,15 @@
 //! In any other segment, such bytes are rot. Rot that is limited to payloads leaves terms and indexes intact. The entries
 //! are reported as damaged, and reading continues. Any other rot stops the store, and nothing is changed on disk.
 //!
-//! Rot in a payload may also destroy a stamp. Such a frame looks torn, and only the data behind it proves that it was
-//! synced. If that data is a torn write, it is about to be overwritten, and the next boot would take the frame for torn. So
-//! a *witness* is written in its place first: a frame that repeats term and vote.
+//! Rot in a payload may also destroy a stamp. Such a frame looks torn, and only the data after it proves that it was synced. If that
+//! data is a torn write, it is about to be overwritten, and the next boot would take the frame for torn. So a *witness* is written in
+//! its place first: a frame that repeats term and vote.
 //!
 //! *The limits of one copy.* These cases of damage cannot be recognised:
 //!
 //! - Rot in the last frame that destroys a whole sector with its stamp, or the first byte of the frame's header. It looks
 //!   like a torn write, and is repaired as one.
-//! - Rot in several frames that destroys the headers of all frames behind the first of them. It looks the same.
+//! - Rot in several frames that destroys the headers of all frames after the first of them. It looks the same.
 //! - An older copy of the newest segment. It looks like the log at that time.
 //! - A newest segment that was cut short, if space is not reserved. It looks as if it had never been longer.
 //!
@@ -81,7 +81,7 @@
 //! |---|---|
 //! | all frames but the last one, with their segments' names and headers | each was synced successfully before the next frame |
 //! | the last frame of the newest segment, even a witness | it is written again, with all its stamps |
-//! | zeros behind it, also over an erased batch or a torn write | written again: one sector, or as far as any boot began to |
+//! | zeros after it, also over an erased batch or a torn write | written again: one sector, or as far as any boot began to |
 //! | a newest segment without a frame | it is made anew, and replaces the old file of the same name |
 //! | the seal before it | written again while no frame follows it; the first frame waits until the seal is synced |
 //! | the name of a snapshot on which the log does not depend yet | the file is renamed twice |
@@ -143,7 +143,7 @@ use crate::types::{BootNumber, IoId, LogIndex};
 /// Length of a read that was not planned ahead. A multiple of the sector.
 pub const READ_BYTES: u64 = 1 << 20;
 
-/// A recovery under way.
+/// A recovery in flight.
 #[derive(Clone, Debug)]
 pub struct Recovery {
     options: Options,
@@ -168,7 +168,7 @@ pub struct Recovery {
     knows_backups: bool,
     /// Set when the last frame came from a backup. No other frame may follow; if one does, this is the error.
     is_last: Option<StoreError>,
-    /// Offset behind the last byte of a torn write.
+    /// Offset after the last byte of a torn write.
     torn_end: u64,
     torn_bytes: u64,
     /// True if entries are counted and not kept.
@@ -178,7 +178,7 @@ pub struct Recovery {
     phase: RecoveryPhase,
 }
 
-/// The purpose of the operation under way.
+/// The purpose of the operation in flight.
 #[derive(Clone, Debug)]
 enum RecoveryPhase {
     Listing,
@@ -277,7 +277,7 @@ impl Recovery {
         (recovery, DiskOp::List)
     }
 
-    /// The operation that is under way, for messages.
+    /// The operation that is in flight, for messages.
     #[must_use]
     pub fn doing(&self) -> &'static str {
         match &self.phase {
@@ -290,7 +290,7 @@ impl Recovery {
         }
     }
 
-    /// Takes the end of the operation that is under way.
+    /// Handles the completion of the operation that is in flight.
     ///
     /// # Errors
     /// If the folder holds anything but this node's log, or the log is damaged.
@@ -392,7 +392,7 @@ impl Recovery {
         Err(StoreError::ShortRead { file: self.listed_now().file.clone(), offset, found, expected: asked })
     }
 
-    /// Replays the frames in the held bytes and in the piece behind them.
+    /// Replays the frames in the held bytes and in the piece after them.
     fn read_frames(&mut self, piece: &Bytes) -> Result<Next, StoreError> {
         let mut bytes = &piece[..];
         self.is_far = self.pieces.are_far(&self.reader, self.chain.bytes_after(), self.options.cache_bytes);
@@ -476,7 +476,7 @@ impl Recovery {
         self.begin_segment()
     }
 
-    /// Reads on behind the held bytes, if the file is long enough for the next frame.
+    /// Reads on after the held bytes, if the file is long enough for the next frame.
     fn read_on(&mut self, needed: u64, held: Vec<u8>) -> Result<Next, StoreError> {
         let listed = self.listed_now();
         if listed.bytes.saturating_sub(self.reader.offset()) < needed {
@@ -495,7 +495,7 @@ impl Recovery {
         self.look_on(Tail::new(self.reader.offset(), suspect, read))
     }
 
-    /// Reads the bytes behind the last whole frame.
+    /// Reads the bytes after the last whole frame.
     fn look_on(&mut self, tail: Tail) -> Result<Next, StoreError> {
         let listed = self.listed_now();
         let asked = listed.bytes.saturating_sub(tail.at).min(READ_BYTES);

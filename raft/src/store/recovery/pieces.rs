@@ -12,8 +12,8 @@ use crate::process::{DiskOp, FileName};
 use crate::store::SECTOR;
 use crate::store::reader::{Frame, Reader};
 
-/// For frames of these lengths, pieces end where a frame ends. Shorter frames need no such care, because few of their bytes
-/// lie in two pieces. Longer frames always span pieces and are copied whole.
+/// For frames of these lengths, pieces end where a frame ends. Shorter frames need no such care, because few of their bytes are in two
+/// pieces. Longer frames always span pieces and are copied whole.
 const WHOLE_FRAME_BYTES: RangeInclusive<u64> = 64 << 10..=16 << 20;
 
 /// The state of reading, in addition to the reader's position.
@@ -52,14 +52,14 @@ impl Pieces {
         self.payload_bytes = self.payload_bytes.saturating_add(frame.header.payload_bytes);
     }
 
-    /// Returns whether the payloads behind the position probably exceed the cache. `bytes_after` counts the bytes of files
-    /// from the beginning of the segment on. The estimate assumes the same share of payloads as before.
+    /// Returns whether the payloads after the position probably exceed the cache. `bytes_after` counts the bytes of files from the
+    /// beginning of the segment on. The estimate assumes the same share of payloads as before.
     pub(super) fn are_far(&self, reader: &Reader, bytes_after: u64, cache_bytes: u64) -> bool {
         let bytes_after = bytes_after.saturating_sub(reader.offset());
         u128::from(bytes_after) * u128::from(self.payload_bytes) > u128::from(cache_bytes) * u128::from(self.seen_bytes)
     }
 
-    /// Offset behind the held bytes, where the next piece begins.
+    /// Offset after the held bytes, where the next piece begins.
     pub(super) const fn end_of_held(&self, reader: &Reader) -> u64 {
         reader.offset() + self.held.len() as u64
     }

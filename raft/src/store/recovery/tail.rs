@@ -1,4 +1,4 @@
-//! The bytes behind the last whole frame of the newest segment: nothing, a torn write, or rot.
+//! The bytes after the last whole frame of the newest segment: nothing, a torn write, or rot.
 //!
 //! Not here: the reasons (see the doc of [`super`]).
 
@@ -9,7 +9,7 @@ use crate::store::reader::{Frame, Invalid, Reader};
 use crate::store::zeros::last_nonzero;
 use crate::types::BootNumber;
 
-/// Bytes that are not an intact frame and may be torn. The bytes behind them decide.
+/// Bytes that are not an intact frame and may be torn. The bytes after them decide.
 #[derive(Clone, Debug)]
 pub(super) enum Suspect {
     /// A frame with intact identifiers.
@@ -20,7 +20,7 @@ pub(super) enum Suspect {
     Unfinished,
 }
 
-/// The bytes behind a position, as far as they were examined.
+/// The bytes after a position, as far as they were examined.
 #[derive(Clone, Debug)]
 pub(super) struct Tail {
     pub(super) suspect: Suspect,
@@ -28,13 +28,13 @@ pub(super) struct Tail {
     pub(super) is_followed: bool,
     /// The boot that wrote the suspect, if its header is intact.
     pub(super) written_by: Option<BootNumber>,
-    /// Offset behind the suspect.
+    /// Offset after the suspect.
     behind: u64,
     /// The suspect's bytes from `at` on, as they were read first.
     first_read: Bytes,
     /// Offset of the next bytes to examine.
     pub(super) at: u64,
-    /// Offset behind the last byte that is not zero. A torn write ends there.
+    /// Offset after the last byte that is not zero. A torn write ends there.
     pub(super) end: u64,
 }
 

@@ -1,6 +1,6 @@
-//! A recovered log: its queue, the write under way, and its files.
+//! A recovered log: its queue, the write in flight, and its files.
 //!
-//! Decides on the next operation and takes the end of one. Not here: the ids of operations, the boot ([`super`]).
+//! Decides on the next operation and handles the completion of one. Not here: the ids of operations, the boot ([`super`]).
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -71,7 +71,7 @@ pub(in crate::store) enum Item {
     },
 }
 
-/// The task that the operation under way belongs to.
+/// The task that the operation in flight belongs to.
 #[derive(Clone, Debug)]
 pub(super) enum Task {
     /// A frame: the last id that it covers, and its offset.
@@ -169,14 +169,14 @@ impl Log {
         self.closed.purged(self.written.purged.index)
     }
 
-    /// Returns whether an operation may have to begin. Most inputs leave nothing, or the write before is under way.
+    /// Returns whether an operation may have to begin. Most inputs leave nothing, or the write before is in flight.
     #[inline]
     pub(super) fn has_work(&self) -> bool {
         let may_write = !self.queue.is_empty() || self.must_close || self.closed.has_purged(self.written.purged.index);
         self.task.is_none() && may_write || self.fetch.is_wanted() || self.repairs.is_some()
     }
 
-    /// The next operation, if there is something to do. No other write may be under way.
+    /// The next operation, if there is something to do. No other write may be in flight.
     pub(super) fn next(&mut self, options: &Options) -> Option<DiskOp> {
         debug_assert!(self.task.is_none(), "one operation at a time");
         // All written data is durable now, so purged segments may be removed, unless one of them is in use. Reads of other
@@ -216,7 +216,7 @@ impl Log {
         self.repairs.as_ref().is_some_and(|repairs| repairs.is_in_flight())
     }
 
-    /// The next operation that writes lost payloads, if none is under way.
+    /// The next operation that writes lost payloads, if none is in flight.
     pub(super) fn mend(&mut self, options: &Options) -> Option<DiskOp> {
         match self.repairs.as_mut()?.next(&self.places, &self.closed, self.segment, options.piece_bytes) {
             payload_repair::Next::Do(op) => Some(op),
@@ -285,8 +285,7 @@ impl Log {
         self.begin_chore(ops, Then::Reclaimed)
     }
 
-    /// Writes zeros ahead of the next frame. Nothing else is being written, so a crash can only damage bytes behind the
-    /// durable frames.
+    /// Writes zeros ahead of the next frame. Nothing else is being written, so a crash can only damage bytes after the durable frames.
     #[cold]
     fn zero(&mut self, range: Range<u64>) -> Option<DiskOp> {
         let Range { start, end } = range;
@@ -330,7 +329,7 @@ impl Log {
         first
     }
 
-    /// Takes the end of a batch if it is durable now, as nearly every operation is. Returns the last id that it covers.
+    /// Handles the completion of a batch if it is durable now, as nearly every operation is. Returns the last id that it covers.
     #[inline(always)]
     pub(super) fn take_written(&mut self, result: &Result<DiskReply, DiskError>) -> Option<IoId> {
         let Some(Task::Batch { io, .. }) = self.task else { return None };
@@ -340,7 +339,7 @@ impl Log {
         })
     }
 
-    /// Takes the end of any other operation that is under way.
+    /// Handles the completion of any other operation that is in flight.
     #[cold]
     pub(super) fn done(&mut self, result: &Result<DiskReply, DiskError>, options: &Options) -> Result<Done, StoreError> {
         let doing = self.doing();

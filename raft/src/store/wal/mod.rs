@@ -1,8 +1,8 @@
 //! The write-ahead log: queues values, writes them in batches, and reports when they are durable.
 //!
-//! At most one write is under way, hence at most one frame. So only the last frame of the newest segment may be not yet
-//! durable, and recovery relies on that. All values that are queued meanwhile go into the next frame together (group
-//! commit), with one sync. One read of durable frames may run in parallel.
+//! At most one write is in flight, hence at most one frame. So only the last frame of the newest segment may be not yet durable, and
+//! recovery relies on that. All values that are queued meanwhile go into the next frame together (group commit), with one sync. One
+//! read of durable frames may run in parallel.
 //!
 //! ```text
 //!            a batch that fits: write and sync -> durable
@@ -72,7 +72,7 @@ pub struct Wal {
     repairs: Option<OpId>,
     /// The operation that a recovery will request next, started early.
     ahead: Option<Ahead>,
-    /// Syncs of the folder. Only the first one is under way.
+    /// Syncs of the folder. Only the first one is in flight.
     folder_syncs: VecDeque<OpId>,
     state: WalState,
 }
@@ -119,7 +119,7 @@ impl Wal {
         wal
     }
 
-    /// Queues a value behind all others. Nothing is written before [`Self::flush`].
+    /// Queues a value after all others. Nothing is written before [`Self::flush`].
     ///
     /// A poisoned store drops the value, because the node was told to stop.
     ///
@@ -130,8 +130,8 @@ impl Wal {
         self.push(id, Item::Persist(what));
     }
 
-    /// Queues the removal of the log's head, up to and including `through`, behind all other values. Segments that hold
-    /// nothing else are removed some time after the purge is durable. A log that ends before `through` begins anew behind it.
+    /// Queues the removal of the log's head, up to and including `through`, after all other values. Segments that hold nothing else
+    /// are removed some time after the purge is durable. A log that ends before `through` begins anew after it.
     ///
     /// # Panics
     /// As [`Self::persist`].
@@ -187,8 +187,8 @@ impl Wal {
         }
     }
 
-    /// Starts to write the queued values, unless an operation is under way, and to read the requested entries. Must be
-    /// called at the end of each input.
+    /// Starts to write the queued values, unless an operation is in flight, and to read the requested entries. Must be called at the
+    /// end of each input.
     #[inline]
     pub fn flush(&mut self, out: &mut impl Output) {
         match &self.state {
@@ -220,7 +220,7 @@ impl Wal {
         }
     }
 
-    /// Lets batches wait while they need another segment, or lets them go on with the next [`Self::flush`].
+    /// Lets batches wait while they need another segment, or lets them continue with the next [`Self::flush`].
     pub(crate) const fn hold_rotation(&mut self, holds: bool) {
         if let WalState::Open(log) = &mut self.state {
             log.holds_rotation = holds;
@@ -254,13 +254,13 @@ impl Wal {
             || self.outside_log().is_some_and(|log| !log.queue.is_empty())
     }
 
-    /// Returns whether the operation is the write under way, or a part of it.
+    /// Returns whether the operation is the write in flight, or a part of it.
     #[must_use]
     pub fn is_writing(&self, op: OpId) -> bool {
         self.waiting_for == Some(op)
     }
 
-    /// The write under way, or the present part of it.
+    /// The write in flight, or the present part of it.
     #[must_use]
     pub(crate) const fn in_flight(&self) -> Option<OpId> {
         self.waiting_for
@@ -297,8 +297,8 @@ impl Wal {
         if let WalState::Open(log) = &self.state { log.closed.end_after(index) } else { None }
     }
 
-    /// Takes the end of an operation if it is the batch under way and succeeded, which is nearly always the case. Returns
-    /// the last id that is durable now. All other ends are left to [`Self::disk_done`], which also accepts this one.
+    /// Handles the completion of an operation if it is the batch in flight and succeeded, which is nearly always the case. Returns the
+    /// last id that is durable now. All other ends are left to [`Self::disk_done`], which also accepts this one.
     #[inline(always)]
     pub fn take_durable(&mut self, op: OpId, result: &Result<DiskReply, DiskError>) -> Option<IoId> {
         let WalState::Open(log) = &mut self.state else { return None };
@@ -307,7 +307,7 @@ impl Wal {
         Some(io)
     }
 
-    /// Takes the end of an operation. An end from another boot, or one that is not awaited, changes nothing.
+    /// Handles the completion of an operation. An end from another boot, or one that is not awaited, changes nothing.
     pub fn disk_done(&mut self, op: OpId, result: Result<DiskReply, DiskError>, out: &mut impl Output) -> Option<StoreEvent> {
         if let Some(failed) = self.note_end(op, &result, out) {
             return Some(failed);
@@ -398,8 +398,8 @@ impl Wal {
         OpId { boot: self.boot, seq: self.ops }
     }
 
-    /// Takes the result of a recovery's operation. Also takes the results of operations that ended before the recovery
-    /// requested them.
+    /// Handles the result of a recovery's operation. Also handles the results of operations that ended before the recovery requested
+    /// them.
     fn recover(
         &mut self,
         mut result: Result<DiskReply, DiskError>,

@@ -61,7 +61,7 @@ impl Wal {
         if let OutsidePhase::Stopped(stop) = &outside.phase { Some(stop) } else { None }
     }
 
-    /// Takes the end of an operation of the log store. An end that is not awaited changes nothing.
+    /// Handles the completion of an operation of the log store. An end that is not awaited changes nothing.
     pub(crate) fn log_done(&mut self, op: OpId, result: io::Result<LogReply>, out: &mut impl Output) -> Option<StoreEvent> {
         let is_read = self.reading.take_if(|reading| *reading == op).is_some();
         if !is_read {
@@ -79,7 +79,7 @@ impl Wal {
         event.map_or_else(|stop| self.stop_with(stop), Some)
     }
 
-    /// Takes the end of a start's operation on the folder.
+    /// Handles the completion of a start's operation on the folder.
     pub(super) fn folder_done(&mut self, result: Result<DiskReply, DiskError>, out: &mut impl Output) -> Option<StoreEvent> {
         let OutsidePhase::Opening(opening) = &mut self.outside()?.phase else { return None };
         let next = match result {

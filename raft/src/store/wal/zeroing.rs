@@ -24,7 +24,7 @@ const BLOCK_BYTES: u64 = 4096;
 pub(super) struct Zeroing {
     /// Number of reserved bytes in the segment.
     reserved_bytes: u64,
-    /// End of the synced zeros. It lies before the next frame once they are used up.
+    /// End of the synced zeros. It is before the next frame once they are used up.
     end: u64,
 }
 
@@ -74,7 +74,7 @@ mod tests {
         for offset in (512..260 * KIB).step_by(512) {
             assert_eq!(zeroing.ahead_of(frame(offset, 512), MAX), None);
         }
-        // This frame lies partly behind the zeros.
+        // This frame is partly after the zeros.
         assert_eq!(zeroing.ahead_of(frame(259 * KIB, 2 * KIB), MAX), Some(260 * KIB..1284 * KIB));
         assert_eq!(zeroing.ahead_of(frame(260 * KIB, 16 * KIB), MAX), Some(260 * KIB..2308 * KIB));
         // Meanwhile, long frames were written beyond the zeros.

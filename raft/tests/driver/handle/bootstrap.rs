@@ -15,7 +15,7 @@ use squall_raft::{Builder, ClusterClient, ClusterId, Folder, Native, Raft};
 use crate::handle::hosts::{Host, LIST, LONG, Notes, SHORT, THREE_VOTERS, assert_says, hosts, members, notes, three, write};
 use crate::kit::{until, unused_path};
 
-/// Longer than a founder waits for a call, and than a client needs to look at its addresses again.
+/// Longer than a bootstrapper waits for a call, and than a client needs to look at its addresses again.
 const A_WHILE: Duration = Duration::from_secs(3);
 
 /// `name:1` resolves to all of `behind`, and `balancer:1` passes each connection to the next of them. `www.a:1` is `a:1`.

@@ -36,7 +36,7 @@ async fn three_nodes_start_in_one_line_and_go_on_without_one() {
 #[tokio::test(flavor = "multi_thread")]
 async fn many_commands_take_effect_once_while_the_leader_changes() {
     let rafts = three::<Notes>(&hosts::<3>()).await;
-    // Each writer goes on until the leader has changed, so the change meets commands under way.
+    // Each writer continues until the leader has changed, so the change meets commands in flight.
     let has_changed = Arc::new(AtomicBool::new(false));
     let writers = Vec::from_iter((0..300).map(|writer| {
         let (raft, has_changed) = (rafts[writer % 2].clone(), Arc::clone(&has_changed));
@@ -52,7 +52,7 @@ async fn many_commands_take_effect_once_while_the_leader_changes() {
     let mut counts = vec![write(&rafts[2], "under the first leader").await];
     let leader = async || rafts[2].client().unwrap().verify_leader().await.unwrap();
     let first = leader().await;
-    // A handover may run out of time on a busy machine.
+    // A leadership transfer may run out of time on a busy machine.
     in_time("another leader", async {
         while leader().await == first {
             drop(rafts[2].hand_over().await);
@@ -154,7 +154,7 @@ async fn a_read_that_panics_or_is_dropped_harms_nobody() {
     open.await.unwrap();
 }
 
-/// Encoding and decoding it waits until the test lets it go on.
+/// Encoding and decoding it waits until the test lets it continue.
 #[derive(Default)]
 struct Slow(u64);
 

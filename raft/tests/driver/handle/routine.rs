@@ -18,7 +18,7 @@ async fn started<M: Machine>(builder: Builder<M>) -> Raft<M> {
     builder.start().await.unwrap().within(LONG)
 }
 
-/// Starts a founder, and lets the other hosts join it.
+/// Starts a bootstrapper, and lets the other hosts join it.
 async fn cluster<M: Machine>(hosts: &[Host], set: impl Fn(Builder<M>) -> Builder<M>) -> Vec<Raft<M>> {
     let mut rafts = Vec::new();
     for host in hosts {

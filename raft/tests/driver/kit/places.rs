@@ -6,7 +6,7 @@ use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// A path at which nothing is. It lies below the name of the test, so two tests may choose the same `name`.
+/// A path at which nothing is. It is below the name of the test, so two tests may choose the same `name`.
 pub fn unused_path(name: &str) -> PathBuf {
     let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join("driver").join(test_name().replace("::", "/")).join(name);
     if let Err(error) = std::fs::remove_dir_all(&path) {
@@ -47,7 +47,7 @@ pub fn test_name() -> String {
 
 /// Free addresses. Another program may take one before the test does; `Setup::start` waits for it.
 ///
-/// They lie below the ports that the system gives out. Otherwise a server of the same test could get one, and keep it.
+/// They are below the ports that the system gives out. Otherwise a server of the same test could get one, and keep it.
 pub fn addresses<const N: usize>() -> [String; N] {
     static GIVEN: AtomicU32 = AtomicU32::new(0);
     #[expect(clippy::disallowed_methods, reason = "two runs of the tests on one machine need different ports")]

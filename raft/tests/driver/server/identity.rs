@@ -1,4 +1,4 @@
-//! Slips of operators with real folders and sockets.
+//! Operator errors of operators with real folders and sockets.
 //!
 //! Not here: the many cases of who is refused (`engine/identity`).
 

@@ -132,7 +132,7 @@ async fn heartbeats_pass_a_large_append() {
     no_task_is_left().await;
 }
 
-/// The follower answers heartbeats while the appends behind them are still in their lane.
+/// The follower answers heartbeats while the appends after them are still in their lane.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn appends_that_heartbeats_pass_are_sent_once() {
     let mut setup = Setup::with_learner("node 2");
@@ -149,7 +149,7 @@ async fn appends_that_heartbeats_pass_are_sent_once() {
     }
     let (mut read, mut last) = (0, Some(put(session, 9, "small", b"")));
     while follower.matched < LogIndex(11) {
-        // This command comes behind all copies.
+        // This command comes after all copies.
         if let Some(last) = last.take_if(|_| follower.matched == LogIndex(10)) {
             in_time("an answer", server.call(last)).await;
         }

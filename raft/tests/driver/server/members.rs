@@ -136,7 +136,7 @@ async fn a_member_with_the_number_0_is_told_what_its_peers_know() {
     assert!(matches!(reply, Reply::Changed { .. }), "{reply:?}");
 }
 
-/// The others' election timers are an hour long, so only a handover can give them a leader.
+/// The others' election timers are an hour long, so only a leadership transfer can give them a leader.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_hands_over_when_it_is_shut_down() {
     let (folder, addresses) = (folder("shutdown-hands-over"), addresses::<4>());

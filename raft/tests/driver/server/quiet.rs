@@ -70,7 +70,7 @@ async fn pings_keep_a_quiet_connection_and_silence_ends_it() {
     end(server.shutdown()).await;
 }
 
-/// A frame that claims to be long swallows all pings behind it. So its connection ends, although bytes arrive all the time.
+/// A frame that claims to be long swallows all pings after it. So its connection ends, although bytes arrive all the time.
 #[tokio::test(flavor = "current_thread")]
 async fn a_frame_that_never_ends_is_no_sign_of_life() {
     let mut setup = Setup::learner(&["node 1".to_owned(), "node 2".to_owned()]);

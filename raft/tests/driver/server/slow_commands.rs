@@ -1,4 +1,4 @@
-//! A server goes on while a command takes its time.
+//! A server continues while a command takes its time.
 
 use std::path::Path;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
@@ -193,7 +193,7 @@ async fn a_client_that_reads_nothing_does_not_keep_the_state_machine() {
     assert!(matches!(deaf.hear().await, Some(Incoming::Reply { id: 1, reply: Reply::Answered { .. } })));
 }
 
-/// The ping stands behind a request that finds no place, so the server does not read it.
+/// The ping stands after a request that finds no place, so the server does not read it.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_whose_requests_take_all_places_hears_that_the_server_is_alive() {
     let mut setup = Setup::single();

@@ -19,7 +19,7 @@ impl Cluster {
     async fn start(with_stores: fn(Member) -> Member) -> Self {
         let mut members = Member::voters().map(with_stores);
         for Member { raft, .. } in &mut members {
-            // A leader without followers goes on appending, entries are read back, and a snapshot has several parts.
+            // A leader without followers keeps appending, entries are read back, and a snapshot has several parts.
             raft.elections.check_quorum = false;
             raft.limits.log_cache_bytes_max = 4_000;
             raft.limits.append_bytes_max = 8_000;

@@ -46,7 +46,7 @@ async fn change_members(servers: &[&Running], change: Change, shows: impl FnMut(
     }
 }
 
-/// Returns whether a server knows of a voter, and of no change under way.
+/// Returns whether a server knows of a voter, and of no change in flight.
 fn votes(server: &Running, voter: u64) -> bool {
     let is_settled = |members: &Configuration| members.is_voter(NodeId(voter)) && !members.is_joint();
     server.look(|node| node.core().is_some_and(|core| is_settled(core.membership())))

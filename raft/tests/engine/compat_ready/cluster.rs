@@ -54,7 +54,7 @@ pub struct Seen {
     pub ahead: u64,
     pub changes: u64,
     pub handovers: u64,
-    /// Changes and handovers that the leader gave up, or lost with its leadership.
+    /// Changes and leadership transfers that the leader gave up, or lost with its leadership.
     pub in_vain: u64,
 }
 
@@ -62,13 +62,13 @@ pub struct Cluster {
     pub machines: Vec<Machine>,
     network: Vec<Message>,
     pub random: Random,
-    /// The entries that some machine has applied, and the state behind each.
+    /// The entries that some machine has applied, and the state after each.
     pub agreed: Vec<(Entry, State)>,
     proposals: u64,
     questions: u64,
     /// True if there are no faults.
     pub calm: bool,
-    /// The outcomes of changes and handovers, in their order.
+    /// The outcomes of changes and leadership transfers, in their order.
     pub outcomes: Vec<(RequestId, OperatorOutcome)>,
     pub seen: Seen,
     seed: u64,
@@ -306,7 +306,7 @@ impl Cluster {
         Some(request)
     }
 
-    /// Asks the leader to hand over to a machine, or to any.
+    /// Asks the leader to transfer leadership to a machine, or to any.
     pub fn hand_over(&mut self, to: Option<NodeId>) -> Option<RequestId> {
         let at = self.leader()?;
         let Machine { node, requests, .. } = &mut self.machines[at];

@@ -48,7 +48,7 @@ pub struct Machine {
     pub syncs_at_once: bool,
     /// For each open read: the number of entries that it must see.
     pub reads: BTreeMap<Bytes, u64>,
-    /// Open changes and handovers.
+    /// Open changes and leadership transfers.
     pub requests: BTreeSet<RequestId>,
     /// True if it is not started again for now.
     pub is_away: bool,

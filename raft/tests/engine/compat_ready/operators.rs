@@ -55,7 +55,7 @@ fn calm(seed: u64) -> Cluster {
     cluster
 }
 
-/// Hands over without faults, and returns the new leader.
+/// Transfers leadership without faults, and returns the new leader.
 fn hand_over(cluster: &mut Cluster, to: Option<NodeId>) -> NodeId {
     let request = cluster.hand_over(to).expect("another member can lead");
     cluster.pass(20);

@@ -4,7 +4,7 @@
 //! After each step, the leader's progress records are compared with the recorded truth:
 //! - `matched` never falls, stays below `next`, and is durable at the follower.
 //! - A round counts as acknowledged only for followers that received it.
-//! - The entries in flight are bounded and lie between `matched` and `next`.
+//! - The entries in flight are bounded and are between `matched` and `next`.
 //!
 //! At the end, when the cluster is quiet, nothing is left in flight.
 //! Not here: the invariants of consensus, which the cluster checks at each step (`stories/invariants.rs`).

@@ -17,7 +17,7 @@ pub struct Stream {
 }
 
 impl Stream {
-    /// A stream that starts behind `start`, with this state.
+    /// A stream that starts after `start`, with this state.
     pub const fn new(start: IoId, hard: HardState, log: LogView) -> Self {
         Self { written: start, hard, log }
     }

@@ -1,4 +1,4 @@
-//! One cluster id has one founding.
+//! One cluster id has one bootstrap.
 
 use squall_raft::greeting::Objection;
 use squall_raft::membership::Change;
@@ -62,7 +62,7 @@ fn two_foundings_never_mix() {
     }
 }
 
-/// The others have changed members in their logs when they are upgraded, so they cannot tell the founding.
+/// The others have changed members in their logs when they are upgraded, so they cannot tell the bootstrap.
 #[test]
 fn a_founder_that_has_missed_its_removal_returns_to_an_upgraded_cluster() {
     let mut cluster = Cluster::new(3);

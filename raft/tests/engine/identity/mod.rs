@@ -1,4 +1,4 @@
-//! A member is who it says it is: slips of operators and of disks lose no write. Messages and disks are moved by hand.
+//! A member is who it says it is: operator errors of operators and of disks lose no write. Messages and disks are moved by hand.
 
 mod digests;
 mod folders;

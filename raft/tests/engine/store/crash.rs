@@ -51,8 +51,8 @@ fn crash_twice(options: Options, planted: Planted, program: &[Do], first: usize,
     Ok(ended == Ended::Crashed)
 }
 
-/// Continues after crashes. One frame is torn at the same place as before, another one behind a frame that is shorter than the
-/// lost one. At the end, everything that was acknowledged must be there.
+/// Continues after crashes. One frame is torn at the same place as before, another one after a frame that is shorter than the lost
+/// one. At the end, everything that was acknowledged must be there.
 pub fn proceed(mut life: Life, draws: &mut Draws) -> Result<(), String> {
     for (durable, torn) in [(vec![], 1_900), (vec![Do::Vote(Some(2))], 600)] {
         live(&mut life, &durable, None)?;
@@ -190,7 +190,7 @@ fn the_model_notices_the_mutants() {
     }
 }
 
-/// A store on a disk whose `nth` operation fails, driven until nothing is under way.
+/// A store on a disk whose `nth` operation fails, driven until nothing is in flight.
 fn fail_at(options: Options, nth: usize) -> (Wal, Vec<StoreEvent>, usize, Disk) {
     let (mut disk, mut out, mut events, mut ops) = (Disk::default(), Vec::new(), Vec::new(), 0);
     let mut wal = Wal::boot(options, BootNumber(1), &mut out);

@@ -368,8 +368,8 @@ fn torn(commands: &[Entry], boot: u32) -> Vec<u8> {
 
 const GARBAGE: usize = 8 * SECTOR_BYTES;
 
-/// A recovery was overwriting a torn frame with zeros when the power failed. Torn zeros may lie behind the frame, and do not
-/// prove that it was synced. Its backup tells the next recovery about it.
+/// A recovery was overwriting a torn frame with zeros when the power failed. Torn zeros may be after the frame, and do not prove that
+/// it was synced. Its backup tells the next recovery about it.
 #[test]
 fn what_was_being_erased_was_never_synced() {
     let of_payloads = [command(1, 2, 900), command(1, 3, 900)];

@@ -17,7 +17,7 @@ pub struct State {
     pub hard_state: HardState,
     /// The index of the last purged entry.
     pub purged: LogIndex,
-    /// The entries behind it.
+    /// The entries after it.
     pub entries: Vec<Entry>,
 }
 
@@ -219,7 +219,7 @@ impl Life {
         ended
     }
 
-    /// Runs operations until none is under way.
+    /// Runs operations until none is in flight.
     pub fn settle(&mut self, crash_at: Option<usize>) -> Result<Ended, String> {
         loop {
             if self.complete(crash_at)? == Ended::Crashed {

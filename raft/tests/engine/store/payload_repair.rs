@@ -20,7 +20,7 @@ fn entry(index: u64) -> Entry {
     Entry { id: LogId::new(1, index), payload: Payload::Command(Bytes::from(vec![fill; 900])) }
 }
 
-/// A running log, the operations under way, and the events so far.
+/// A running log, the operations in flight, and the events so far.
 struct Log {
     wal: Wal,
     disk: Disk,
@@ -101,7 +101,7 @@ fn a_damaged_seal_is_made_anew() {
     assert!(segments(&log.disk) == segments(&whole));
 }
 
-/// The last entry lies in the segment that is being written.
+/// The last entry is in the segment that is being written.
 #[test]
 fn every_segment_becomes_what_it_was() {
     let (whole, rotten) = damaged(&[2, 3, 11, 20]);

@@ -171,7 +171,7 @@ fn a_term_that_falls_is_refused() {
     assert!(error.to_string().contains("found term 0 at index 2, expected at least 1"), "{error}");
 }
 
-/// While a follower catches up under load, a read is under way whenever a write ends.
+/// While a follower catches up under load, a read is in flight whenever a write ends.
 #[test]
 fn purged_segments_are_removed_unless_they_are_being_read() {
     for (read, removes) in [(9, true), (1, false)] {

@@ -20,8 +20,8 @@ use crate::store::model::{Do, Ended, Life, Planted};
 
 const CLUSTER: ClusterId = ClusterId(99);
 
-/// Entries of one and of several sectors, members that change, and truncations, each in a frame of its own. Nothing is purged.
-/// Each truncation has a later term behind it, because no two entries share an id.
+/// Entries of one and of several sectors, members that change, and truncations, each in a frame of its own. Nothing is purged. Each
+/// truncation has a later term after it, because no two entries share an id.
 fn program() -> Vec<Do> {
     let steps = [
         Do::Vote(Some(1)),

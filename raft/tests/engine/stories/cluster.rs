@@ -248,13 +248,13 @@ impl Cluster {
         self.input(id, Input::LeaseRead { ticket })
     }
 
-    /// Requests a change of the members.
+    /// Requests a membership change.
     pub fn change(&mut self, id: NodeId, name: &str, change: Change) -> Checked {
         let ticket = self.request(name);
         self.input(id, Input::Change { ticket, change })
     }
 
-    /// Tells a leader to hand over to another node within some time.
+    /// Tells a leader to transfer leadership to another node within some time.
     pub fn hand_over(&mut self, id: NodeId, name: &str, to: NodeId, within_ms: u64) -> Checked {
         let ticket = self.request(name);
         self.input(id, Input::HandOver { ticket, to: Some(to), within_ns: within_ms * 1_000_000 })

@@ -46,7 +46,7 @@ pub enum Event {
     Forwarded(NodeId, RequestId),
     /// A request had no effect.
     Refused(NodeId, RequestId, RequestError),
-    /// A change of the members had no effect.
+    /// A membership change had no effect.
     ChangeRefused(NodeId, RequestId, ChangeError),
     /// A leader has handed over, and the other node campaigns.
     HandedOver(NodeId, RequestId, NodeId),

@@ -179,7 +179,7 @@ impl Invariants {
             format!("state machine safety: node {node} committed another log up to {known} than was committed before")
         })?;
         if commit > known {
-            // A leader that commits an entry may go on to other members in the same step.
+            // A leader that commits an entry may proceed to other members in the same step.
             self.committed_by = Some(self.members.get(&node).unwrap_or(core.membership()).clone());
         }
         for index in known.0 + 1..=commit.0 {

@@ -1,7 +1,7 @@
 //! Properties that hold for any bytes on a connection. Tests and the fuzzer (`raft/fuzz`) share these checks.
 //!
-//! Random bytes hardly ever pass a checksum. So they are also read as a list of payloads that get correct headers. That reaches
-//! the code behind the frames.
+//! Random bytes hardly ever pass a checksum. So they are also read as a list of payloads that get correct headers. That reaches the
+//! code after the frames.
 
 use bytes::BytesMut;
 use squall_raft::server::codec::{

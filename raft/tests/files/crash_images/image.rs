@@ -90,7 +90,7 @@ enum Owed {
     Sync,
     /// Its sync failed, and the kernel has marked it as clean.
     Forgotten,
-    /// It is durable, but lies on top of a change that may be lost.
+    /// It is durable, but is on top of a change that may be lost.
     Nothing,
 }
 

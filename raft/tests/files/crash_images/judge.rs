@@ -29,7 +29,7 @@ pub struct Count {
     pub nested: usize,
 }
 
-/// The test's own folder. It lies in memory if possible, because thousands of images are synced several times each.
+/// The test's own folder. It is in memory if possible, because thousands of images are synced several times each.
 pub struct Arena {
     path: PathBuf,
 }

@@ -24,7 +24,7 @@ pub struct State {
     hard_state: HardState,
     /// The last purged entry.
     purged: LogId,
-    /// The entries behind it.
+    /// The entries after it.
     entries: Vec<Entry>,
 }
 

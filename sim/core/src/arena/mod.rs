@@ -186,7 +186,7 @@ pub trait Arena<P: Process>: Sized {
     /// Cuts a node's power: a drawn part of the unsynced changes is lost.
     fn power_loss(&mut self, node: NodeId, observer: &mut impl Observer<P>) -> bool;
 
-    /// Pauses a process. Its clock and its disk go on.
+    /// Pauses a process. Its clock and its disk continue.
     fn pause(&mut self, node: NodeId, observer: &mut impl Observer<P>) -> bool;
 
     /// Resumes a paused process.

@@ -14,17 +14,17 @@ pub(super) const FILE_LEN_MAX: u64 = 1 << 30;
 
 const PAGE: usize = 16 * 1024;
 
-/// Up to [`PAGE`] bytes; those behind its end are zero. A log grows at its end, so its pages need not be filled with
-/// zeros before they are written.
+/// Up to [`PAGE`] bytes; those after its end are zero. A log grows at its end, so its pages need not be filled with zeros before they
+/// are written.
 type ContentPage = Vec<u8>;
 
 /// A file's length and bytes. Bytes that were never written are zero.
 #[derive(Clone, Debug, Default)]
 pub struct Content {
-    /// Bytes behind `len` are zero in every page, so that growing needs no write. The list itself is not shared between
-    /// clones. Clones are rare, and a check for sharing at each write would cost as much as the write.
+    /// Bytes after `len` are zero in every page, so that growing needs no write. The list itself is not shared between clones. Clones
+    /// are rare, and a check for sharing at each write would cost as much as the write.
     pages: Vec<Option<Arc<ContentPage>>>,
-    /// The page behind `pages`. It is not shared either, because a log writes only there.
+    /// The page after `pages`. It is not shared either, because a log writes only there.
     last: ContentPage,
     len: u64,
 }
@@ -99,7 +99,7 @@ impl Content {
         position <= self.len
     }
 
-    /// Flips bits of a byte. Positions behind the end are ignored.
+    /// Flips bits of a byte. Positions after the end are ignored.
     pub(super) fn flip(&mut self, position: u64, mask: u8) {
         if position < self.len {
             let mut byte = [0];

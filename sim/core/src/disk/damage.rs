@@ -1,9 +1,9 @@
 //! Damage to the medium: bit rot, misdirected operations and deleted files.
 //!
-//! Damage never changes the promised image, so the difference stays visible. The limits of damage per file (see the
-//! store's recovery) are enforced here, because only this module knows the last bytes of a file. In the latest promised
-//! writes, an overwrite or more than one flipped bit may look like a torn write. Such damage is left out and counted as
-//! spared, unless its fault lies outside the atlas.
+//! Damage never changes the promised image, so the difference stays visible. The limits of damage per file (see the store's recovery)
+//! are enforced here, because only this module knows the last bytes of a file. In the latest promised writes, an overwrite or more
+//! than one flipped bit may look like a torn write. Such damage is left out and counted as spared, unless its fault is outside the
+//! atlas.
 //!
 //! Not here: the choice of the affected operations (`fault`).
 
@@ -42,8 +42,8 @@ impl Disk {
         self.file(name).is_ok_and(|file| !file.is_intact())
     }
 
-    /// Returns whether all promised files are there with their lengths, and each damaged byte lies in a place that `places` names
-    /// for its file. That function gets the content without the damage.
+    /// Returns whether all promised files are there with their lengths, and each damaged byte is in a place that `places` names for
+    /// its file. That function gets the content without the damage.
     pub(crate) fn is_damaged_only_in(&self, places: impl Fn(&FileName, &Content) -> Vec<Range<u64>>) -> bool {
         let is_confined = |name: &FileName, file: &File| {
             let (mut seen, due) = (file.seen(), file.due());

@@ -93,7 +93,7 @@ pub enum DiskFault {
         bits: u64,
         /// The segment.
         segment: SegmentId,
-        /// The first byte in which bits may flip, and the byte behind the last one.
+        /// The first byte in which bits may flip, and the byte after the last one.
         bytes: (u64, u64),
         /// True if several bits may flip at the end of a log.
         outside_atlas: bool,

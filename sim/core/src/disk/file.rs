@@ -28,7 +28,7 @@ pub(super) struct Pending<T> {
     is_piece: bool,
 }
 
-/// The reason why a change does not reach the medium. Each fault says whether its consequences lie outside the atlas.
+/// The reason why a change does not reach the medium. Each fault says whether its consequences are outside the atlas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Hold {
     /// No fault. The next honest sync makes the change durable.
@@ -344,9 +344,8 @@ impl Edit {
         }
     }
 
-    /// The first byte that the edit changes; `u64::MAX` if it changes none. A file that grows changes behind its old end.
-    /// Writing the same bytes again changes nothing, and neither do zeros over unwritten bytes. A reader that follows a
-    /// log can skip those.
+    /// The first byte that the edit changes; `u64::MAX` if it changes none. A file that grows changes after its old end. Writing the
+    /// same bytes again changes nothing, and neither do zeros over unwritten bytes. A reader that follows a log can skip those.
     fn first_changed(&self, content: &Content) -> u64 {
         match self {
             Self::Write { offset, bytes } if content.holds(*offset, bytes) => u64::MAX,

@@ -7,10 +7,9 @@
 //! loss, because "nothing survived" and "all but the last write survived" find different bugs. Bytes outside all unsynced writes
 //! never change.
 //!
-//! If a device lied, promised data may be missing on the medium, and a power loss would remove it without a trace. No log
-//! can distinguish this from a write that never happened, so the *atlas* forbids it. Such data is kept and counted as
-//! spared, unless its fault lies outside the atlas. Data that a failed sync marked clean was never promised, and is
-//! always lost.
+//! If a device lied, promised data may be missing on the medium, and a power loss would remove it without a trace. No log can
+//! distinguish this from a write that never happened, so the *atlas* forbids it. Such data is kept and counted as spared, unless its
+//! fault is outside the atlas. Data that a failed sync marked clean was never promised, and is always lost.
 //!
 //! Not here: the fate of operations in flight (`device`).
 
@@ -89,7 +88,7 @@ impl PowerLoss {
     }
 }
 
-/// A power loss under way.
+/// A power loss in flight.
 struct Failing<'a> {
     kept_ppm: u32,
     draw: &'a Draw<'a>,
@@ -156,7 +155,7 @@ impl Failing<'_> {
     fn file(&mut self, file: &mut File) {
         let edits = std::mem::take(&mut file.edits);
         self.has_gap = false;
-        // The loss of a misdirected write shows only if data lies behind it, so the other edits are settled first.
+        // The loss of a misdirected write shows only if data is after it, so the other edits are settled first.
         let (astray, others): (Vec<_>, Vec<_>) = edits.into_iter().partition(|edit| matches!(edit.hold, Hold::Astray { .. }));
         let (synced_end, torn_before) = (if astray.is_empty() { 0 } else { file.media.data_len() }, self.loss.writes_torn());
         // A lying device keeps accepted writes in its own cache and writes them to the medium in order. A drawn prefix of
@@ -214,8 +213,8 @@ impl Failing<'_> {
         self.loss.writes.push((edit.stamp, fate));
     }
 
-    /// Settles a misdirected write, which is missing at its proper place. A log notices this only if data lies behind
-    /// that place. Otherwise the log seems to end there. Only data before `whole_end` counts.
+    /// Settles a misdirected write, which is missing at its proper place. A log notices this only if data is after that place.
+    /// Otherwise the log seems to end there. Only data before `whole_end` counts.
     fn astray(&mut self, file: &mut File, edit: &Pending<Edit>, whole_end: u64) {
         let Edit::Write { offset, bytes } = &edit.what else { return };
         let Hold::Astray { outside_atlas } = edit.hold else { return };

@@ -7,12 +7,12 @@
 //! |---|---|---|
 //! | transient | errors, full device, slow, stalled or reordered operations, misdirected reads | always |
 //! | detectable | bit rot, wiped disk, misdirected writes | if the intact disks still hold a quorum |
-//! | undetectable | promised data disappears without a trace | never, unless a fault lies outside the atlas |
+//! | undetectable | promised data disappears without a trace | never, unless a fault is outside the atlas |
 //!
 //! A detectable fault visibly damages acknowledged data. The intact disks must hold a quorum of every configuration. Those of
 //! witnesses do not count, because they hold only the end of the log.
 //!
-//! A slip is detectable only if other members remember enough (`systems::engine::operator::operator_errors`).
+//! An operator error is detectable only if other members remember enough (`systems::engine::operator::operator_errors`).
 //!
 //! The third class is prevented where it would happen, in the power loss and the damage code of [`crate::disk`],
 //! because they know the bytes. This module does the arithmetic of the second class. A pure function. Not here: which

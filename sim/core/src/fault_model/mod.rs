@@ -1,8 +1,8 @@
 //! The fault model: the faults that a cluster must survive, and each exception to that. `docs/fault-model.md` states it.
 //!
-//! An exception is an [`Excuse`]. Its cause lies in the injected faults and the simulator's records. A check may narrow an excuse
-//! by a look into a node, but no state of a node grants one alone. Where it can, a check asks only when it would fail, so that
-//! the counts show which excuses are needed.
+//! An exception is an [`Excuse`]. Its cause is in the injected faults and the simulator's records. A check may narrow an excuse by a
+//! look into a node, but no state of a node grants one alone. Where it can, a check asks only when it would fail, so that the counts
+//! show which excuses are needed.
 //!
 //! | module | decides |
 //! | --- | --- |

@@ -64,7 +64,7 @@ pub struct Outage {
     pub counted_ns: u64,
     /// The nodes that were healthy and linked all the time.
     pub quorum: Vec<NodeId>,
-    /// The last leader that has got a write, with its term. The client may have gone on to other nodes since.
+    /// The last leader that has got a write, with its term. The client may have proceeded to other nodes since.
     pub(crate) asked: Option<(u64, u64)>,
 }
 

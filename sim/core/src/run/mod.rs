@@ -6,13 +6,13 @@
 //!                            ^ everything ends               ^ all must be well before
 //! ```
 //!
-//! In the safety phase the planned faults happen. Then every fault ends that is not permanent. Within a stated number
-//! of election timeouts there must be a leader, a new commit, an outcome for every operation and equal replicas.
-//! Without permanent faults this holds for all nodes, otherwise for a core of nodes that those faults leave alone. A
-//! run without such a core ends at once.
+//! In the safety phase the planned faults happen. Then every fault ends that is not permanent. Within a stated number of election
+//! timeouts there must be a leader, a new commit, an outcome for every operation and equal replicas. Without permanent faults this
+//! holds for all nodes, otherwise for a healthy quorum of nodes that those faults leave alone. A run without such a healthy quorum
+//! ends at once.
 //!
-//! A run has one thread, and its plan is its only input. It is the same for every system under test. Not here: many runs and panics ([`crate::runner`]). Read
-//! next: [`Run`], then [`clients`], [`faults`], `phases`, [`finish`]. A system sees only `context`.
+//! A run has one thread, and its plan is its only input. It is the same for every system under test. Not here: many runs and panics
+//! ([`crate::runner`]). Read next: [`Run`], then [`clients`], [`faults`], `phases`, [`finish`]. A system sees only `context`.
 
 #[doc(hidden)]
 pub mod account;
@@ -129,7 +129,7 @@ enum Phase {
 enum Ending {
     /// Every demand of the liveness phase is met.
     Settled,
-    /// The permanent faults leave no core, so no progress can be demanded.
+    /// The permanent faults leave no healthy quorum, so no progress can be demanded.
     Unavailable,
     /// A property is violated.
     Violated(Box<Caught>),
@@ -286,7 +286,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         (&mut self.arena, &mut self.judge)
     }
 
-    /// Gives the arena up, for tests that go on without the run.
+    /// Gives the arena up, for tests that continue without the run.
     #[cfg(all(test, madsim))]
     pub(crate) fn into_arena(self) -> A {
         self.arena

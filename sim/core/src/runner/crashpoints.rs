@@ -177,7 +177,7 @@ pub fn walk<S: System>(
     Ok(walker.walk)
 }
 
-/// An earlier crash of a branch, behind so many events.
+/// An earlier crash of a branch, after so many events.
 type Crashed = (u64, Point);
 
 /// A moment of a run, from which branches begin.

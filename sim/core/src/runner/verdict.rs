@@ -28,8 +28,8 @@ pub enum Verdict {
     Vacuous,
     /// The result is as expected.
     Pass,
-    /// Permanent faults left no core that could have made progress: no failure, and no pass. Several runs get this
-    /// verdict only if none of them passed.
+    /// Permanent faults left no healthy quorum that could have made progress: no failure, and no pass. Several runs get this verdict
+    /// only if none of them passed.
     Unavailable,
 }
 
@@ -158,7 +158,7 @@ pub fn headline(property: Property) -> String {
 pub enum Did<'a> {
     /// It passed.
     Nothing,
-    /// It had no core from which progress could be demanded; nothing is violated.
+    /// It had no healthy quorum from which progress could be demanded; nothing is violated.
     Unavailable,
     /// It violated this property.
     Violated(&'a Violation),
@@ -166,7 +166,7 @@ pub enum Did<'a> {
 
 /// Compares the result of a run with its scenario's expectation. `None` if they agree.
 ///
-/// A run without a core does not fail where a pass is expected, because it had no chance to make progress.
+/// A run without a healthy quorum does not fail where a pass is expected, because it had no chance to make progress.
 #[must_use]
 pub fn against(expect: &Expect, did: Did<'_>) -> Option<Failure> {
     if expect.ends().iter().any(|end| agrees(end, did)) {

@@ -86,7 +86,7 @@ pub enum Gist {
     Recovered(u64, (u64, u64)),
     /// The log ends with this new entry.
     Appended(u64, u64),
-    /// The log has lost all entries behind this index.
+    /// The log has lost all entries after this index.
     Truncated(u64),
     /// The log has dropped the entries up to this index.
     Purged(u64),

@@ -40,7 +40,7 @@ pub enum Notice<'a, S: System> {
     Starts(NodeId),
     /// A node has read its disk.
     CameUp(NodeId),
-    /// The faults have ended. The core is picked next.
+    /// The faults have ended. The healthy quorum is picked next.
     Heals,
     /// The last step is over.
     Ended,

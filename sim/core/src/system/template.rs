@@ -53,7 +53,7 @@ fn length(text: &str, first: char) -> usize {
     end.unwrap_or(text.len())
 }
 
-/// The place behind the bracket that a text begins with.
+/// The place after the bracket that a text begins with.
 fn after_bracket(text: &str) -> Option<usize> {
     let mut depth = 0_usize;
     for (at, c) in text.char_indices() {

@@ -1,7 +1,7 @@
 //! The inputs of processes and clients: messages, requests, completions, timers, replies.
 //!
-//! A paused process receives nothing. Its inputs wait in order and are handed over after it resumes, one event each.
-//! The requests among them are handed over as one input. The disk goes on during a pause, because it belongs to the machine.
+//! A paused process receives nothing. Its inputs wait in order and are handed over after it resumes, one event each. The requests
+//! among them are handed over as one input. The disk continues during a pause, because it belongs to the machine.
 //!
 //! Not here: the effects that the process returns (`effects`).
 
@@ -111,7 +111,7 @@ impl<P: Process> World<P> {
         (id, request)
     }
 
-    /// Hands over a request that was held, and all that wait behind it.
+    /// Passes on a request that was held, and all that wait behind it.
     fn take_held_requests(&mut self, at: usize, first: Call<P::Request>, observer: &mut impl Observer<P>) {
         if !self.nodes[at].held.iter().any(|next| matches!(next, Arrival::Request(_))) {
             return self.take_request(first, observer);
@@ -212,7 +212,7 @@ impl<P: Process> World<P> {
         self.trace.emit_slowly(self.now_ns, observer, event);
     }
 
-    /// Queues the event that hands over the first held input, if there is one and the node is not paused.
+    /// Queues the event that passes on the first held input, if there is one and the node is not paused.
     pub(super) fn schedule_held(&mut self, at: usize) {
         let node = &mut self.nodes[at];
         node.held_event = (!node.paused && !node.held.is_empty()).then(|| {

@@ -95,7 +95,7 @@ impl<P: Process> World<P> {
         self.trace.emit_slowly(self.now_ns, observer, event);
     }
 
-    /// Pauses a process. Its clock and its disk go on, and its inputs wait.
+    /// Pauses a process. Its clock and its disk continue, and its inputs wait.
     pub fn pause(&mut self, node: NodeId, observer: &mut impl Observer<P>) -> bool {
         let Some(at) = self.running(node).filter(|at| !self.nodes[*at].paused) else {
             return false;

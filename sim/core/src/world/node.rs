@@ -93,7 +93,7 @@ pub(super) struct Node<P: Process> {
     /// The time of that completion.
     pub(super) disk_due_ns: u64,
     pub(super) held: VecDeque<Arrival<P>>,
-    /// The queued event that hands over the first held input.
+    /// The queued event that passes on the first held input.
     pub(super) held_event: Option<Ticket>,
     open: Slab<Open>,
     requests: u64,

@@ -83,7 +83,7 @@ pub enum Status {
     Down,
     /// The process runs.
     Up,
-    /// The process is paused. Its clock and its disk go on.
+    /// The process is paused. Its clock and its disk continue.
     Paused,
 }
 

@@ -1,8 +1,8 @@
 //! A primary-backup protocol. There are no votes: the nodes take turns, and each turn is a *view*.
 //!
-//! The primary of a view puts all operations into one log. Backups fetch that log. The primary answers an operation when a
-//! majority has it on its disks. A backup that misses its primary begins the next view. The next primary collects the logs of a
-//! majority, and goes on with the latest one.
+//! The primary of a view puts all operations into one log. Backups fetch that log. The primary answers an operation when a majority
+//! has it on its disks. A backup that misses its primary begins the next view. The next primary collects the logs of a majority, and
+//! continues with the latest one.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

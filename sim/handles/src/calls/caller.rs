@@ -1,6 +1,6 @@
 //! A client of the plan. It hands each operation to one process and never repeats it, because the handle does that.
 //!
-//! Not here: the history that is judged. A call may outlast its client's patience, so [`super::checks`] follows the calls themselves.
+//! Not here: the history that is judged. A call may outlast its client's timeout, so [`super::checks`] follows the calls themselves.
 
 use std::borrow::Cow;
 use std::cell::RefCell;

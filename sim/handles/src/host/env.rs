@@ -98,7 +98,7 @@ impl Sim {
         self.0.host.directory.has_defect(self.machine(), defect)
     }
 
-    /// Adds an output of the process behind all earlier ones.
+    /// Adds an output of the process after all earlier ones.
     pub(crate) fn emit(&self, own: Own) {
         self.0.host.queue(Queued::Own(own));
     }

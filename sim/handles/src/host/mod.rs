@@ -120,7 +120,7 @@ pub struct Runtime {
     executor: Executor,
     sockets: Sockets,
     disk_ops: u64,
-    /// The disk operations under way.
+    /// The disk operations in flight.
     at_disk: Vec<(OpId, oneshot::Sender<DiskResult>)>,
     /// Spare memory for the outputs.
     outputs: Vec<Queued>,
@@ -172,7 +172,7 @@ impl Runtime {
         self.sockets.receive(&self.host, packet);
     }
 
-    /// Takes the result of a disk operation.
+    /// Handles the result of a disk operation.
     pub fn disk_done(&mut self, op: OpId, result: DiskResult) {
         let at = self.at_disk.iter().position(|(begun, _)| *begun == op).expect("a disk ends only operations of this boot");
         let (_, done) = self.at_disk.swap_remove(at);

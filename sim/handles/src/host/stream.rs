@@ -54,7 +54,7 @@ struct Socket {
     incoming: VecDeque<(u64, Bytes)>,
     /// The bytes that the other end has written and this one has not read.
     unread: usize,
-    /// The highest number that has arrived, perhaps behind a gap.
+    /// The highest number that has arrived, perhaps after a gap.
     highest: u64,
     /// The number of the packet that ends the incoming bytes.
     last: Option<u64>,

@@ -1,4 +1,4 @@
-//! The operator's orders to a program, which carries them out by public calls: of its handle, or outside of a new client.
+//! The operator's requests to a program, which carries them out by public calls: of its handle, or outside of a new client.
 //!
 //! Not here: their choice ([`super::members`], [`super::jobs`]).
 

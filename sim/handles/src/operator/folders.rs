@@ -1,4 +1,4 @@
-//! The folders of machines: lost ones, the remedies of the manual, and slips that the manual promises to notice.
+//! The folders of machines: lost ones, the remedies of the manual, and operator errors that the manual promises to notice.
 //!
 //! A folder is lost or exchanged only while the members are as intended, and the other disks hold a quorum. An older copy must also
 //! be one that every other member can tell from the real folder. Not here: restored and revived folders ([`super::recovery`]).
@@ -39,7 +39,7 @@ pub(super) struct Folder {
     pub has_snapshot: bool,
     /// Its commit index at the last check of the memories.
     committed: u64,
-    /// True for a stranger that founds its cluster at another port, because the calls of members would keep it from that.
+    /// True for a stranger that bootstraps its cluster at another port, because the calls of members would keep it from that.
     pub is_elsewhere: bool,
 }
 
@@ -73,7 +73,7 @@ impl Folder {
 pub(super) struct OtherFolders {
     /// Copies with their times, the oldest one first.
     backups: VecDeque<(u64, Disk)>,
-    /// The slips that its next start meets, each with its fault and its copy.
+    /// The operator errors that its next start meets, each with its fault and its copy.
     waiting: Vec<(u32, Slip, Option<Disk>)>,
     /// The folder that comes back at the end of a fault.
     aside: Option<(u32, Disk, Seat)>,
@@ -207,7 +207,7 @@ impl Operator {
         }
     }
 
-    /// Notes a slip for the next start of a machine. Its copy is the newest one that is old enough, or else the oldest one.
+    /// Notes an operator error for the next start of a machine. Its copy is the newest one that is old enough, or else the oldest one.
     pub(super) fn plan_operator_error(&mut self, cx: &Cx<'_>, machine: u64, fault: u32, slip: &Slip) {
         let OtherFolders { backups, waiting, .. } = &mut self.machine_mut(machine).other_folders;
         let copy = match *slip {
@@ -219,7 +219,7 @@ impl Operator {
         waiting.push((fault, slip.clone(), copy));
     }
 
-    /// Carries out the slips of a machine that is about to start.
+    /// Carries out the operator errors of a machine that is about to start.
     pub(super) fn slip(&mut self, cx: &mut Cx<'_>, machine: u64) {
         // A disk whose syncs have all lied has an empty medium, too.
         if cx.with_disk(NodeId(machine), |disk| disk.is_wiped() && !disk.is_intact()) == Some(true) {
@@ -272,7 +272,7 @@ impl Operator {
             && self.site.wanted().into_iter().filter(|other| *other != machine).all(remembers)
     }
 
-    /// Slips happen only if members remember each other, so each calm time checks that they do.
+    /// Operator errors happen only if members remember each other, so each calm time checks that they do.
     pub(super) fn check_memories(&mut self, cx: &mut Cx<'_>) {
         let span_ns = (4 * cx.plan.engine.election_timeout.high.0).next_multiple_of(LOOK_NS);
         let is_steady = |machine: &u64| self.machine(*machine).served_ns.is_some_and(|at_ns| at_ns + span_ns <= cx.now_ns());

@@ -16,7 +16,7 @@ use crate::fault_model::calm::may_have_been_silent;
 use crate::report::Request;
 use crate::{Cx, outside};
 
-/// The operator's changes of the members.
+/// The operator's membership changes.
 #[derive(Clone, Default)]
 pub(super) struct Changes {
     /// The members that the operator removes.

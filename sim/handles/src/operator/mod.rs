@@ -9,7 +9,7 @@
 //! | [`members`], [`admin_requests`] | the calls that change the members |
 //! | [`upgrades`] | dead members and old programs in an upgrade |
 //! | [`recovery`] | restore and revival |
-//! | [`folders`] | lost folders, slips and strangers |
+//! | [`folders`] | lost folders, operator errors and strangers |
 //! | [`news`], [`checks`] | the reports that matter here, and their judgement |
 //! | [`symptoms`], [`problems`] | the defects of programs, and the problems that a status must name |
 
@@ -91,9 +91,9 @@ struct Machine {
     other_folders: OtherFolders,
     /// The operator starts it at this time, and keeps it down until then.
     held_until_ns: Option<u64>,
-    /// True from an order to shut down until a process has obeyed.
+    /// True from an admin request to shut down until a process has obeyed.
     is_told_to_stop: bool,
-    /// The term that it led at that order. A candidate may still win while it shuts down.
+    /// The term that it led at that admin request. A candidate may still win while it shuts down.
     led_term: Option<u64>,
     /// The settings and the time of its last start.
     launch: Launch,
@@ -134,7 +134,7 @@ impl HandleHooks {
                 cx.excuses(Excuse::BusyOperator, !operator.waiting.is_empty());
                 operator.waiting.clear();
                 operator.finish_recovery(cx);
-                // The run is about to send the clients to its core, which has the machines that are off, too.
+                // The run is about to send the clients to its healthy quorum, which has the machines that are off, too.
                 cx.wake(cx.now_ns(), START_ALARM, 0);
             }
             _ => {}

@@ -33,7 +33,7 @@ pub(super) enum News {
 #[derive(Clone, Default)]
 pub(crate) struct Inbox {
     pub(super) news: Vec<(u64, News)>,
-    /// The last committed members of the main cluster, behind the index of their entry.
+    /// The last committed members of the main cluster, after the index of their entry.
     pub(super) committed: Option<(u64, Configuration)>,
 }
 

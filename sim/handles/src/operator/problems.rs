@@ -55,7 +55,7 @@ pub(super) fn is_flaw(what: &What) -> bool {
     matches!(what, What::Defect { kind, .. } if store::FLAWS.contains(kind))
 }
 
-/// Returns whether the member's record or its newest snapshot has rotted. Rot in the other files may lie in unused bytes.
+/// Returns whether the member's record or its newest snapshot has rotted. Rot in the other files may be in unused bytes.
 fn has_rot(disk: &Disk, starts_from_snapshot: bool) -> bool {
     let newest = disk.names().filter(|file| starts_from_snapshot && parse_name(file).is_some()).last();
     newest.is_some_and(|file| disk.has_rotted(file)) || disk.has_rotted(&"member".into())

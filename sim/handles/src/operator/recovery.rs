@@ -32,7 +32,7 @@ const HANDSHAKE_NS: u64 = 2 * SECOND_NS;
 pub(super) enum Recovery {
     /// The operator asks for a backup, which is meant for these machines.
     BackingUp(Vec<u64>),
-    /// The cluster goes on until this time, so that the restore loses what clients have seen.
+    /// The cluster continues until this time, so that the restore loses what clients have seen.
     Aging { until_ns: u64, targets: Vec<u64>, backup: Bytes },
     /// Several folders run since this time, and only one may. The operator then restores the backup properly.
     Rivals { since_ns: u64, machine: u64, backup: Bytes, are_copies: bool },

@@ -69,7 +69,7 @@ pub(super) struct Slot {
 #[derive(Clone)]
 pub(super) struct Site {
     pub settings: Deployment,
-    /// True while the command lines must found nothing.
+    /// True while the command lines must bootstrap nothing.
     pub is_wrong: bool,
     /// True once no machine had the old version. There is no way back then.
     pub is_upgraded: bool,
@@ -183,7 +183,7 @@ impl Site {
         address == ip(self.slot(machine).host) || address == name(self.slot(machine).name)
     }
 
-    /// Ends the settings that must found nothing.
+    /// Ends the settings that must bootstrap nothing.
     pub fn correct(&mut self) {
         self.is_wrong = false;
         self.published.clear();

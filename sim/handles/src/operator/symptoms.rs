@@ -87,7 +87,7 @@ pub(super) struct Chart {
 #[derive(Clone)]
 pub(crate) struct Health {
     pub(super) charts: Vec<Chart>,
-    /// The present defects, each behind the place of its fault.
+    /// The present defects, each after the place of its fault.
     defects: Vec<(u32, (NodeId, Defect))>,
 }
 

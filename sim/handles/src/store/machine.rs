@@ -1,6 +1,7 @@
 //! The built-in state machine: a key-value store in two versions, which uses all that a [`Machine`] offers.
 //!
-//! Version 2 charges more for a `Put`, and adds `Refund`. Each answer names the last command of its state, so a stale one always shows.
+//! Version 2 charges more for a `Put`, and adds `Refund`. Each answer names the last command of its state, so a stale one always
+//! shows.
 
 use core::net::Ipv4Addr;
 use std::any::Any;

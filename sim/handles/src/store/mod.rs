@@ -206,7 +206,7 @@ impl Script for Seen {
         };
         let id = (turn.client.id + 1) << 40 | (turn.number as u64) << 8 | Sampler::of(turn, operation).bits() & 255;
         let text = |bytes: Bytes| String::from_utf8_lossy(&bytes).into_owned();
-        // The other half comes from old programs, so that writes go on while a member does not tell its version.
+        // The other half comes from old programs, so that writes continue while a member does not tell its version.
         let version = if verb == Verb::Put && id.is_multiple_of(2) { version } else { 1 };
         let command = Command { version, key: text(key), old: old.map(text), new: text(new), ..Command::new(id, verb) };
         let (text, bytes) = (command.to_string(), command.encode());

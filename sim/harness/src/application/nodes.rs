@@ -63,7 +63,7 @@ fn leave_time_to_bootstrap(plan: &mut Plan) {
     }
 }
 
-/// Returns whether a start is part of a plain founding. That skips the wait for an earlier cluster, which would take a second.
+/// Returns whether a start is part of a plain bootstrap. That skips the wait for an earlier cluster, which would take a second.
 pub(super) fn bootstraps_at_once(start: &Start<'_>) -> bool {
     let plain = What::deploy();
     start.boot.0 == 1 && start.config.plan.faults.iter().any(|fault| fault.what == plain)

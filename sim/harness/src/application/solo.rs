@@ -37,7 +37,7 @@ impl<'a> Solo<'a> {
         Some(self.text(&answer))
     }
 
-    /// Encodes the state, and goes on with the decoded one. A clone of a state machine with files would share them.
+    /// Encodes the state, and continues with the decoded one. A clone of a state machine with files would share them.
     pub fn reload(&mut self) {
         if !self.code.has_files()
             && let Ok(copy) = self.guard.attempt("while its state is encoded", || self.machine.clone())

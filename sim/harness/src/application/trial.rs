@@ -27,7 +27,7 @@ pub(super) struct Trial {
     pub guard: Arc<Guard>,
     /// Set if the states of replicas are looked at after each command, which is slow.
     pub is_thorough: AtomicBool,
-    /// Set if the model or a check has failed behind a command that the user has left out.
+    /// Set if the model or a check has failed after a command that the user has left out.
     pub is_beyond_model: AtomicBool,
     /// The first difference between two replicas, in words.
     pub difference: OnceLock<String>,

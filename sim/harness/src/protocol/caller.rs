@@ -25,7 +25,7 @@ use crate::run::sight::position;
 use crate::runner::panics;
 use crate::system::{Asked, Begin, Caller, Next, Turn};
 
-/// An answer, behind the id of its node.
+/// An answer, after the id of its node.
 type Answered = Option<(u64, Value)>;
 
 /// The knowledge of one client.

@@ -158,7 +158,7 @@ pub enum Asking {
     /// A read that any node should answer.
     Any(Request),
     Own(OwnRequest),
-    /// An order, behind the place of its fault in the plan.
+    /// An admin request, after the place of its fault in the plan.
     Order(u32, Order),
 }
 
@@ -181,7 +181,7 @@ pub enum Report {
     Role(RoleKind, u64),
     Mark(&'static str),
     Raft(Fact),
-    /// It cannot go on, for this reason.
+    /// It cannot continue, for this reason.
     Failed(String),
 }
 

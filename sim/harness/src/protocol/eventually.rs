@@ -1,6 +1,6 @@
-//! The rules that must hold eventually: at the nodes of the core, after the faults have ended and the clients have stopped.
+//! The rules that must hold eventually: at the nodes of the healthy quorum, after the faults have ended and the clients have stopped.
 //!
-//! The rules must also go on holding for a while, or replicas that swap their values for ever could pass at a lucky moment.
+//! The rules must also keep holding for a while, or replicas that swap their values for ever could pass at a lucky moment.
 //! Not here: the answers that a healed cluster owes before that (`system`).
 
 use squall_checkers::violation::{Property, Violation};

@@ -178,7 +178,7 @@ impl<'a, P: Protocol> Io<'a, P> {
         Reports(self.context)
     }
 
-    /// Fails the run, because the node has met an error after which it cannot go on.
+    /// Fails the run, because the node has met an error after which it cannot continue.
     pub fn fail(&mut self, error: impl std::fmt::Display) {
         self.context.wishes.push(Wish::Report(Report::Failed(error.to_string())));
     }

@@ -1,8 +1,8 @@
 //! The journal of a node of a user's protocol: one file on the simulated disk, with a frame for each record.
 //!
-//! A frame begins with a checksum, which also covers all frames before it, and a length. A start keeps the frames up to the first wrong
-//! one, and writes them to a new file. So it relies on nothing that an earlier process has failed to sync. One operation is under
-//! way at a time. Not here: the meaning of the records.
+//! A frame begins with a checksum, which also covers all frames before it, and a length. A start keeps the frames up to the first
+//! wrong one, and writes them to a new file. So it relies on nothing that an earlier process has failed to sync. One operation is in
+//! flight at a time. Not here: the meaning of the records.
 
 use std::collections::VecDeque;
 
@@ -24,7 +24,7 @@ pub(super) enum Progress {
 
 #[derive(Clone)]
 pub(super) struct Journal {
-    /// The operations of the start that have not ended. The first one is under way.
+    /// The operations of the start that have not ended. The first one is in flight.
     starting: VecDeque<DiskOp>,
     is_busy: bool,
     /// The records that the start has found, or that the present operation writes.
@@ -56,7 +56,7 @@ impl Journal {
         })
     }
 
-    /// Takes the result of the operation that is under way. After an error the node must halt.
+    /// Handles the result of the operation that is in flight. After an error the node must halt.
     pub fn done(&mut self, result: Result<DiskReply, DiskError>) -> Result<Progress, DiskError> {
         self.is_busy = false;
         match (self.starting.pop_front(), result) {

@@ -57,7 +57,7 @@ pub trait Protocol: Debug + Sized + 'static {
     const KINDS: &'static [&'static str] = &[];
 
     /// Set it if the protocol is a Raft. Its nodes then [report](Io::raft) what they do, and Raft's rules judge that. They also get
-    /// [orders](Self::order), and meet faults of single [kinds](Self::kind) of messages.
+    /// [admin requests](Self::order), and meet faults of single [kinds](Self::kind) of messages.
     const RAFT: bool = false;
 
     /// Set it if a Raft lets a removed node join again with its old id and an empty journal. It then meets the fault `Renew`.
@@ -88,7 +88,7 @@ pub trait Protocol: Debug + Sized + 'static {
     /// Called for each record of [`Io::write`] when it is durable, in their order.
     fn written(&mut self, record: Self::Record, io: &mut Io<'_, Self>) {}
 
-    /// Takes an operator's order, and returns whether it has begun to carry it out. Only a [Raft](Self::RAFT) gets orders.
+    /// Takes an operator's request, and returns whether it has begun to carry it out. Only a [Raft](Self::RAFT) gets admin requests.
     fn order(&mut self, order: Order, io: &mut Io<'_, Self>) -> bool {
         false
     }
@@ -103,7 +103,7 @@ pub trait Protocol: Debug + Sized + 'static {
         None
     }
 
-    /// Checks a rule over all nodes that run, each behind its id. It is called after each event.
+    /// Checks a rule over all nodes that run, each after its id. It is called after each event.
     ///
     /// # Errors
     /// A sentence that says what is wrong. The run then fails.

@@ -14,7 +14,7 @@ use crate::run::text::quoted;
 pub struct Id {
     /// The client.
     pub client: u64,
-    /// The number of the operation within that client. A client may have several under way, so they may arrive in any order.
+    /// The number of the operation within that client. A client may have several in flight, so they may arrive in any order.
     pub number: u64,
 }
 

@@ -265,7 +265,7 @@ impl Hooks<Self> for OwnProtocol {
             demands::direct_clients(cx);
         }
         if is_raft && cx.now_ns() >= cx.healing().quiet_at_ns {
-            // A change of the members may have left the quorum to nodes that stay down.
+            // A membership change may have left the quorum to nodes that stay down.
             cx.quorum_or_end(self);
             // An engine that waits for its disk may lose its leader at each slow operation.
             cx.end_slow_operations();
@@ -285,7 +285,7 @@ impl Hooks<Self> for OwnProtocol {
 
 type Look<'a> = dyn FnMut(&[(u64, &dyn Running)]) + 'a;
 
-/// Lends all running nodes whose numbers are chosen, each behind its id.
+/// Lends all running nodes whose numbers are chosen, each after its id.
 pub(super) fn with_nodes(cx: &Context<'_, OwnProtocol>, is_chosen: &dyn Fn(u64) -> bool, look: &mut Look<'_>) {
     collect_nodes(cx, is_chosen, 1, Vec::with_capacity(8), look);
 }
@@ -312,7 +312,7 @@ fn collect_nodes(
     }
 }
 
-/// The first answer that the clients of a healed cluster lack, in words, behind its demand if any cluster has that one.
+/// The first answer that the clients of a healed cluster lack, in words, after its demand if any cluster has that one.
 fn missing_answer(cx: &Context<'_, OwnProtocol>) -> Option<(Option<Demand>, String)> {
     if let Some(kind) = unserved(cx) {
         return Some((None, format!("no {kind} that began after the healing is answered")));

@@ -224,7 +224,7 @@ pub enum Ends {
     After(Nanos),
     /// At this time of the safety phase. A fault that would begin later never begins.
     At(Nanos),
-    /// Never. The fault stays when everything else is healed, except inside the core, which is healed completely.
+    /// Never. The fault stays when everything else is healed, except inside the healthy quorum, which is healed completely.
     Never,
 }
 
@@ -252,7 +252,7 @@ pub enum Pace {
     AfterOutcome,
     /// The due time of the previous operation (a fixed rate). An operation that is due during another one follows it at once.
     AfterDue,
-    /// The outcome of an earlier operation. Up to this many operations are under way at a time, all in one session.
+    /// The outcome of an earlier operation. Up to this many operations are in flight at a time, all in one session.
     Window(u64),
 }
 

@@ -412,7 +412,7 @@ settings! {
         set(_config): { let _of_the_clients = other_reads; };
     }
 
-    /// True if a drawn change of the members also writes the address of one member into the log.
+    /// True if a drawn membership change also writes the address of one member into the log.
     addresses {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];
@@ -422,7 +422,7 @@ settings! {
         set(_config): { let _of_the_operators = addresses; };
     }
 
-    /// True if drawn changes of the members have a condition, and some are invalid.
+    /// True if drawn membership changes have a condition, and some are invalid.
     careless_operators {
         said: Range<bool> = Range::fixed(false), [];
         drawn: bool, [default, skip_serializing_if = "is_off"];

@@ -63,7 +63,7 @@ pub trait Bound: Copy + PartialOrd + fmt::Display + Serialize + for<'de> Deseria
     /// True if the unit of the type is very small. Draws are then rounded, so that they are easy to read.
     const FINE: bool = false;
 
-    /// Converts a drawn integer back. It lies between two values of this type.
+    /// Converts a drawn integer back. It is between two values of this type.
     fn drawn(value: u64) -> Self;
 }
 

@@ -140,7 +140,7 @@ pub enum Load {
         /// The requests per second of each client.
         per_second: Range<u64>,
     },
-    /// Several requests of a session are under way at a time. Each one follows the outcome of an earlier one.
+    /// Several requests of a session are in flight at a time. Each one follows the outcome of an earlier one.
     Window {
         /// The most requests at a time.
         size: Range<u64>,
@@ -317,9 +317,9 @@ pub enum Expect {
     Violates(Property),
     /// The healed cluster does not recover in time.
     Stalls,
-    /// Like `Pass`, but also without a core. All healthy nodes then take its place.
+    /// Like `Pass`, but also without a healthy quorum. All healthy nodes then take its place.
     Progresses,
-    /// There is no core.
+    /// There is no healthy quorum.
     Unavailable,
     /// Any of these ends.
     AnyOf(Vec<Self>),

@@ -121,7 +121,7 @@ impl<'a> Text<'a> {
         self.items(open).into_iter().find(is_named)
     }
 
-    /// The bytes of an entry, with the comma behind it.
+    /// The bytes of an entry, with the comma after it.
     #[doc(hidden)]
     pub fn with_comma(&self, entry: Range<usize>) -> Range<usize> {
         let last = if self.punct(entry.end) == Some(',') { entry.end } else { entry.end - 1 };

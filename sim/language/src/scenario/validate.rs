@@ -22,7 +22,7 @@ pub const KEYS_MAX: u64 = 1_000;
 pub const CLIENT_OPERATIONS_MAX: u64 = 20_000;
 /// The most bytes that all clients together may write.
 pub const WRITTEN_BYTES_MAX: u64 = 1 << 30;
-/// The most requests of a client that are under way at a time.
+/// The most requests of a client that are in flight at a time.
 pub const WINDOW_MAX: u64 = 64;
 /// The most occurrences of one fault.
 pub const OCCURRENCES_MAX: u64 = 1_000;

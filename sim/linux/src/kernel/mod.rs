@@ -57,7 +57,7 @@ const FREE_CALLS: u32 = 50_000;
 /// A process draws one of these: one step in so many is stalled, for at most this time. A random order alone finds few races.
 const STALLS: [(u64, u64); 5] = [(0, 0), (0, 0), (200, 50 * MS), (40, 10 * MS), (8, MS)];
 
-/// And one of these: a thread goes on for so many steps on average, before the next one is drawn.
+/// And one of these: a thread continues for so many steps on average, before the next one is drawn.
 const TURN_STEPS: [u64; 3] = [1, 8, 64];
 
 const LATE_SYNC_NS_MAX: u64 = 20 * MS;

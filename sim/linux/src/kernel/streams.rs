@@ -113,7 +113,7 @@ impl Kernel {
         Ok(bytes)
     }
 
-    /// Hands over the next bytes of a read. Returns the number of all its bytes so far.
+    /// Passes on the next bytes of a read. Returns the number of all its bytes so far.
     pub(super) fn scatter(&mut self, transfer: &Transfer, mut bytes: &[u8]) -> Answer {
         for (address, len) in transfer.parts(self.call.done, bytes.len() as u64) {
             self.guest.write(address, &bytes[..len as usize])?;
@@ -134,7 +134,7 @@ impl Kernel {
         self.wait_until(Wait::Change, if limit_ns == 0 { NEVER } else { self.call.began_ns.saturating_add(limit_ns) })
     }
 
-    /// The result of a transfer that cannot go on.
+    /// The result of a transfer that cannot continue.
     const fn done_or(&self, error: Errno) -> Answer {
         if self.call.done > 0 { Ok(self.call.done) } else { fail(error) }
     }

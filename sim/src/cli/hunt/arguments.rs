@@ -34,7 +34,8 @@ pub(in crate::cli) struct Hunt {
     /// The folder for records of failures [default: seeds].
     #[arg(long, value_name = "DIR")]
     pub out: Option<PathBuf>,
-    /// A record, or a folder of records. Failures with the cause of an open one are counted, but neither recorded nor part of the exit code.
+    /// A record, or a folder of records. Failures with the cause of an open one are counted, but neither recorded nor part of the exit
+    /// code.
     #[arg(long, value_name = "PATH", conflicts_with_all = ["merge", "failures"])]
     pub known: Option<PathBuf>,
     #[command(flatten)]

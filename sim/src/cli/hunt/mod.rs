@@ -1,6 +1,6 @@
 //! `squall hunt`: explores scenarios until a budget is spent.
 //!
-//! This file turns the arguments into a new or an earlier state. Read next: [`explore`], which goes on from there.
+//! This file turns the arguments into a new or an earlier state. Read next: [`explore`], which continues from there.
 
 mod arguments;
 mod explore;

@@ -1,4 +1,4 @@
-//! The state file of a hunt. A hunt goes on from it, and the files of all shards can be added up.
+//! The state file of a hunt. A hunt continues from it, and the files of all shards can be added up.
 //!
 //! A file that does not fit is refused and stays as it is. Not here: the decisions of a hunt
 //! ([`crate::campaign::exploration`]).
@@ -94,7 +94,7 @@ impl HuntState {
         facts
     }
 
-    /// Adds the state of another shard. The sum is for a summary, and no hunt goes on from it.
+    /// Adds the state of another shard. The sum is for a summary, and no hunt continues from it.
     pub fn merge(&mut self, other: &Self) {
         self.cpu_ns = self.cpu_ns.saturating_add(other.cpu_ns);
         for (cause, file) in &other.records {

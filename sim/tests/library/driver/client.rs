@@ -5,7 +5,7 @@
 //! | give every kind of outcome | keep to its deadlines, tell the truth about effects, and read in the way that it was told |
 //! | have no leader | ask seldom, and find the next leader soon |
 //! | have a new leader | follow the hint to it and stay there, and spread the reads that any member may answer |
-//! | lose one answer among many | get that answer before its session forgets it, and then go on at once |
+//! | lose one answer among many | get that answer before its session forgets it, and then continue at once |
 //! | are led by a new member, whose name has a wrong address first | learn the name, even if an answer is lost, and reach it |
 //!
 //! Not here: the client among real members ([`super::super::cluster_gateway`]).

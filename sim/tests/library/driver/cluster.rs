@@ -192,7 +192,7 @@ impl MockCluster {
         reaction
     }
 
-    /// A command is its own answer. So is a query, behind the name of its kind.
+    /// A command is its own answer. So is a query, after the name of its kind.
     fn carry_out(&mut self, request: Request) -> Reply {
         self.index = self.index.next();
         let index = self.index;

@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | a command that is longer than any queue, and slower than a heartbeat | commit it at the speed of the links, and send it once |
 //! | clients that ask for more than its room for answers; some hang up | answer each request, refuse none, and free the room |
-//! | few bytes of commands behind a snapshot | take no further snapshot |
+//! | few bytes of commands after a snapshot | take no further snapshot |
 //! | an order for a snapshot while it writes an older one | answer with one that covers all which it had applied |
 //! | a client that falls silent after a long life | close its connection, and not before |
 //! | a failure of its log beside open requests | answer them all |

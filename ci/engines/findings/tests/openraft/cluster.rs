@@ -45,7 +45,7 @@ pub struct Cluster {
     pub refuses: Cell<bool>,
 }
 
-/// Runs a test with voters from 1 on, of which node 1 leads. They campaign only on request, and keep some entries behind a snapshot.
+/// Runs a test with voters from 1 on, of which node 1 leads. They campaign only on request, and keep some entries after a snapshot.
 pub fn with_cluster(voters: u64, kept: u64, test: impl AsyncFnOnce(Rc<Cluster>)) {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {

@@ -207,7 +207,7 @@ impl<E: Env> DistributedLog<E> {
         Ok(members.into_iter().map(server).collect())
     }
 
-    /// Removes the member with an id or at an address. A leader hands over first.
+    /// Removes the member with an id or at an address. A leader transfers leadership first.
     pub async fn leave(&self, who: impl Into<Who>) -> Result<NodeId, Error> {
         Ok(self.link.running()?.remove(who).await?)
     }

@@ -43,7 +43,7 @@ impl Position {
 
 /// The records of a distributed log in their order. It misses and repeats none, and waits while no member can be reached.
 ///
-/// As a [`Stream`], it ends behind its first error.
+/// As a [`Stream`], it ends after its first error.
 pub struct Consumer<E: Env = Standard> {
     log: Box<DistributedLog<E>>,
     position: Position,
@@ -74,9 +74,9 @@ impl<E: Env> Consumer<E> {
     /// Waits for the next record. It has no time limit, and its future may be dropped without losing a record.
     ///
     /// # Errors
-    /// [`Error::OutOfRange`] if the record was removed, or the consumer began behind the end. [`Error::Unreadable`]. The reason why
-    /// the member of [`DistributedLog::at`] has ended. [`Error::Restored`], or [`Failure::NoMember`] if a restored cluster has
-    /// taken the addresses. The next call tries the same offset again.
+    /// [`Error::OutOfRange`] if the record was removed, or the consumer began after the end. [`Error::Unreadable`]. The reason why the
+    /// member of [`DistributedLog::at`] has ended. [`Error::Restored`], or [`Failure::NoMember`] if a restored cluster has taken the
+    /// addresses. The next call tries the same offset again.
     pub async fn next(&mut self) -> Result<Record, Error> {
         poll_fn(|context| self.poll_record(context)).await
     }

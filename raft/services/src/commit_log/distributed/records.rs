@@ -38,7 +38,7 @@ pub(super) struct Records {
     /// `None` until the first write.
     log: Option<Log<Prefixed>>,
     patches: Patches,
-    /// The records behind the log, and the sum of their lengths. Raft's log keeps them until they are written.
+    /// The records after the log, and the sum of their lengths. Raft's log keeps them until they are written.
     backlog: VecDeque<Bytes>,
     backlog_bytes: u64,
     /// The records before this offset were truncated, and their space was freed ahead of the checkpoint.
@@ -103,7 +103,7 @@ impl Records {
         self.written() + self.backlog.len() as u64
     }
 
-    /// Turns the error of a full disk into `None`, if the log can go on after it.
+    /// Turns the error of a full disk into `None`, if the log can continue after it.
     pub fn if_room<T>(&self, result: Result<T, LogError>) -> Result<Option<T>, LogError> {
         match result {
             Err(error) if error.is_full() && !self.log.as_ref().is_some_and(Log::has_failed) => Ok(None),
@@ -157,7 +157,7 @@ impl Records {
         !self.backlog.is_empty()
     }
 
-    /// Writes the backlog, and frees the records before `lowest` if room is short. Those of a backup or join under way stay.
+    /// Writes the backlog, and frees the records before `lowest` if room is short. Those of a backup or join in flight stay.
     pub fn make_room(&mut self, lowest: u64, room: &Room) -> Result<(), LogError> {
         let pins = self.generations.pins(self.generation);
         let lowest = pins.iter().filter(|pin| !pin.is_idle()).map(|pin| pin.offsets.start).fold(lowest, u64::min);
@@ -288,7 +288,7 @@ impl Records {
         Ok(())
     }
 
-    /// The offset behind the records that an error at an offset may concern.
+    /// The offset after the records that an error at an offset may concern.
     fn end_of(&self, error: &LogError, at: u64) -> u64 {
         let end = if let LogError::Damaged(damage) = error { damage.records.end } else { at + PAGE_RECORDS as u64 };
         end.min(self.written()).max(at + 1)
@@ -338,7 +338,7 @@ impl Records {
         lock(&self.damage).iter().map(|(first, (end, why))| (*first..*end, why.clone())).collect()
     }
 
-    /// Takes another member's records, and checks those behind them. Returns false if there is no room.
+    /// Takes another member's records, and checks those after them. Returns false if there is no room.
     pub fn patch(&mut self, first: u64, records: &[Bytes], room: &Room) -> Result<bool, LogError> {
         if !room.may_write(bytes_of(records)) {
             return Ok(false);

@@ -1,7 +1,7 @@
 //! Appends, syncs, and the step from one segment to the next.
 //!
-//! Each sync is followed by a *mark* in the next sector. The mark proves that everything before it was durable. So a start
-//! can tell damage, which has a mark behind it, from a torn write, which has none.
+//! Each sync is followed by a *mark* in the next sector. The mark proves that everything before it was durable. So a start can tell
+//! damage, which has a mark after it, from a torn write, which has none.
 
 use std::ops::Range;
 
@@ -52,7 +52,7 @@ impl<D: Disk> Log<D> {
         let (Some(durable), Some(segment)) = (self.unsynced, self.open_segment()) else { return Ok(()) };
         let file = segment.file();
         if let Err(error) = self.io.sync(&file) {
-            // The page cache may go on showing records that the disk will never get.
+            // The page cache may keep showing records that the disk will never get.
             self.forget_after(durable);
             let _ = self.io.truncate(&file, next_sector(durable.position));
             return Err(self.fail(error));
@@ -62,7 +62,7 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// Writes the mark behind a durable segment. The next append writes it again, so a failure does no harm.
+    /// Writes the mark after a durable segment. The next append writes it again, so a failure does no harm.
     pub(super) fn write_mark(&mut self, segment: Segment) {
         let _ = self.io.write(&segment.file(), next_sector(segment.end.position), segment.mark(segment.end));
     }

@@ -65,7 +65,7 @@ pub enum LogError {
         /// The path and the operating system's error.
         reason: String,
     },
-    /// The disk refused an operation. The log goes on unless [`Log::has_failed`](super::Log::has_failed).
+    /// The disk refused an operation. The log continues unless [`Log::has_failed`](super::Log::has_failed).
     #[error("{file}: cannot be {doing}: {error}")]
     Disk {
         /// The file's name, or `.` for the folder.

@@ -76,7 +76,7 @@ impl Segment {
         header
     }
 
-    /// The mark that follows the records before `end` once they are durable. It lies at the start of the next sector.
+    /// The mark that follows the records before `end` once they are durable. It is at the start of the next sector.
     pub fn mark(&self, end: Point) -> Vec<u8> {
         seal(MARK, [self.log, self.number, next_sector(end.position), end.offset, end.payload], &[])
     }

@@ -58,7 +58,7 @@ impl<D: Disk> Log<D> {
         if lengths.len() < count(segment) { Ok(false) } else { self.set_last_lengths(segment.end.offset, lengths).map(|()| true) }
     }
 
-    /// Frees the space of the first segment that ends behind `gone` and by `lowest`, and returns its end. Only its lengths stay.
+    /// Frees the space of the first segment that ends after `gone` and by `lowest`, and returns its end. Only its lengths stay.
     pub(crate) fn discard(&mut self, gone: u64, lowest: u64) -> Result<Option<u64>, LogError> {
         let first = self.state.segments.iter().find(|it| it.end.offset > gone.max(it.start.offset)).copied();
         let Some(segment) = first.filter(|it| it.end.offset <= lowest) else { return Ok(None) };
@@ -104,14 +104,14 @@ impl<D: Disk> Log<D> {
         })
     }
 
-    /// Looks for a whole record behind damage, and lets the next read begin there.
+    /// Looks for a whole record after damage, and lets the next read begin there.
     pub(crate) fn find(&mut self, offset: u64) -> Option<()> {
         let segment = self.range().contains(&offset).then(|| self.segment_of(offset))?;
         let from = self.with_index(segment, |points| points[points.partition_point(|it| it.offset <= offset) - 1]).ok()?;
         let (lengths, place) = (self.lengths_of(segment), |offset: u64| to_usize(offset - segment.start.offset));
         let (&len, before) = lengths.get(place(from.offset)..=place(offset))?.split_last()?;
         let (payload, frame_len) = (before.iter().copied().map(u64::from).sum::<u64>(), FRAME_BYTES + len as usize);
-        // Marks and their padding may lie in between.
+        // Marks and their padding may be in between.
         let earliest = from.position + payload + (before.len() * FRAME_BYTES) as u64;
         let bytes = self.io.read(&segment.file(), earliest, 2 * SPACING_BYTES + frame_len as u64).ok()??;
         let is_it =

@@ -234,7 +234,7 @@ impl<D: Disk> Log<D> {
         error
     }
 
-    /// Checks that an offset lies between two records, or at either end.
+    /// Checks that an offset is between two records, or at either end.
     fn check_bound(&self, offset: u64) -> Result<(), LogError> {
         if (self.lowest()..=self.next()).contains(&offset) { Ok(()) } else { Err(self.out_of_range(offset)) }
     }

@@ -1,4 +1,4 @@
-//! Reads: the index finds a place shortly before a record, and a walk goes on from there.
+//! Reads: the index finds a place shortly before a record, and a walk continues from there.
 
 use std::sync::Arc;
 
@@ -175,7 +175,7 @@ impl<D: Disk> Log<D> {
         let scan = walk::scan(&mut self.io, segment)?;
         // The index of a damaged file would stay after an operator has restored the file.
         if scan.damage.is_empty() && scan.end.offset == segment.end.offset && !self.has_failed() {
-            // The read goes on. The next change reports a failed sync.
+            // The read continues. The next change reports a failed sync.
             let _ = self.write_index(segment, &scan.points);
         }
         Ok(scan.points.into())

@@ -128,7 +128,7 @@ impl<D: Disk> Log<D> {
             self.io.truncate(&file, end)?;
         }
         self.write_mark(durable);
-        // An earlier start may have cut the file without a sync. The torn records must not come back behind new ones.
+        // An earlier start may have cut the file without a sync. The torn records must not come back after new ones.
         self.io.sync(&file)
     }
 
@@ -163,7 +163,7 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// Ends the appends to the newest segment. They go on in `next`, or in a new one.
+    /// Ends the appends to the newest segment. They continue in `next`, or in a new one.
     fn seal(&mut self, sealed: Segment, next: Option<Segment>) -> Result<(), LogError> {
         let mut state = State { is_open: next.is_some(), ..self.state.clone() };
         let is_needed = sealed.end.offset > sealed.start.offset.max(state.lowest);

@@ -50,7 +50,7 @@ impl<D: Disk> Log<D> {
         self.trim(&cut.file(), end)
     }
 
-    /// Frees the sectors behind the end of a segment that takes no more appends.
+    /// Frees the sectors after the end of a segment that takes no more appends.
     pub(super) fn trim(&mut self, file: &squall_raft::process::FileName, end: Point) -> Result<(), LogError> {
         // Nobody reads those sectors. A file that has lost some must not grow, or it would no longer look cut.
         let len = next_sector(end.position);
@@ -80,7 +80,7 @@ impl<D: Disk> Log<D> {
         Ok(())
     }
 
-    /// Removes the log's files. A log that was opened by its path removes the folder too, unless other files lie in it.
+    /// Removes the log's files. A log that was opened by its path removes the folder too, unless other files are stored in it.
     ///
     /// # Errors
     /// If the disk fails. The next start then finds the whole log or an empty one.

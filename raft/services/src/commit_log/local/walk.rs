@@ -38,12 +38,12 @@ pub(super) struct Scan {
     pub end: Point,
     /// The end of the records that a mark vouches for.
     pub durable: Point,
-    /// The places with a mark behind them at which no whole record was found.
+    /// The places with a mark after them at which no whole record was found.
     pub damage: Vec<Damage>,
 }
 
 impl Walk {
-    /// Reads nothing behind the position of the segment's end.
+    /// Reads nothing after the position of the segment's end.
     pub fn new(segment: Segment, at: Point, chunk_bytes: u64) -> Self {
         Self {
             segment,
@@ -114,7 +114,7 @@ impl Walk {
         }))
     }
 
-    /// The first mark behind the present record.
+    /// The first mark after the present record.
     fn next_mark<D: Disk>(&mut self, io: &mut Io<D>) -> Result<Option<Point>, LogError> {
         let (segment, offset) = (self.segment, self.at.offset);
         for position in (next_sector(self.at.position)..segment.end.position).step_by(to_usize(SECTOR_BYTES)) {
@@ -128,7 +128,7 @@ impl Walk {
     }
 }
 
-/// Reads a whole segment. Behind damage it goes on at the next mark.
+/// Reads a whole segment. After damage it continues at the next mark.
 pub(super) fn scan<D: Disk>(io: &mut Io<D>, segment: Segment) -> Result<Scan, LogError> {
     let (mut walk, mut points, mut damage) = (Walk::new(segment, segment.start, CHUNK_BYTES), vec![segment.start], Vec::new());
     loop {

@@ -64,7 +64,7 @@ impl ReplicatorBuilder {
         Self { disk: Some(Box::new(disk)), ..self }
     }
 
-    /// Starts the replicator on the present tokio runtime. It goes on following the servers that it followed before.
+    /// Starts the replicator on the present tokio runtime. It keeps following the servers that it followed before.
     ///
     /// # Errors
     /// If a setting is wrong, the address is in use, or the log cannot be opened.

@@ -4,8 +4,8 @@
 //! tag once. So records do not loop, whoever follows whom. Each start draws a new origin, so a server that was restored from a backup
 //! gives no tag twice.
 //!
-//! The known tags are a note of the log. A start adds those of the records behind the note. A cursor only saves work: a lost or
-//! wrong one costs a second transfer, and no second copy.
+//! The known tags are a note of the log. A start adds those of the records after the note. A cursor only saves work: a lost or wrong
+//! one costs a second transfer, and no second copy.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -200,7 +200,7 @@ impl Ledger {
         Ok(cursor)
     }
 
-    /// The batch behind a follower's cursor. It begins at the lowest record if the cursor does not fit this log.
+    /// The batch after a follower's cursor. It begins at the lowest record if the cursor does not fit this log.
     pub fn serve(&mut self, Cursor { offset, behind }: Cursor) -> Result<Batch, LogError> {
         let (lowest, end) = (self.log.lowest(), self.log.next());
         let before = if lowest < offset && offset <= end { self.log.read_batch(offset - 1, 1, 0)?.pop() } else { None };

@@ -29,7 +29,8 @@ const NAME_BYTES_MAX: usize = 255;
 
 /// A named server with a local log. It copies each record of the servers that it follows exactly once, and others can follow it.
 ///
-/// Clones are cheap. It is closed in the background when the last one is dropped. A call whose future is dropped may still take effect.
+/// Clones are cheap. It is closed in the background when the last one is dropped. A call whose future is dropped may still take
+/// effect.
 #[derive(Clone)]
 pub struct Replicator<E: Env = Standard>(Arc<Owner<E>>);
 

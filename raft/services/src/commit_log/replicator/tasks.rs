@@ -50,7 +50,7 @@ impl<E: Env> Drop for Following<E> {
 }
 
 impl<E: Env> Shared<E> {
-    /// Has the thread for work use the ledger, behind all earlier work. The work is done even if the future is dropped.
+    /// Has the thread for work use the ledger, after all earlier work. The work is done even if the future is dropped.
     pub fn with<T, F>(self: &Arc<Self>, work: F) -> impl Future<Output = Result<T, ReplicatorError>> + use<T, F, E>
     where
         T: Send + 'static,

@@ -202,14 +202,14 @@ impl<T: Object, E: Env> Table<T, E> {
         items.iter().map(versioned).collect()
     }
 
-    /// The changes of the table from a revision on, such as the one behind that of [`Self::list`].
+    /// The changes of the table from a revision on, such as the one after that of [`Self::list`].
     #[must_use]
     pub fn watch(&self, from: Revision) -> ObjectWatch<T, E> {
         ObjectWatch(self.0.watch_with_previous(Keys::prefix(object_key(T::TABLE, "")), from), PhantomData)
     }
 }
 
-/// A [`Watch`] of a table. It goes on behind a change that its type cannot decode.
+/// A [`Watch`] of a table. It continues after a change that its type cannot decode.
 #[derive(Debug)]
 pub struct ObjectWatch<T, E: Env = Standard>(Watch<E>, PhantomData<fn() -> T>);
 

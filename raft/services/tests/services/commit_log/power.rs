@@ -1,4 +1,4 @@
-//! The power fails behind each disk operation of the local log, of its recovery, and of a member's checkpoints.
+//! The power fails after each disk operation of the local log, of its recovery, and of a member's checkpoints.
 
 use std::sync::{Arc, Mutex};
 
@@ -13,7 +13,7 @@ use squall_sim::Volume;
 
 const SHORT: LogOptions = LogOptions::new().segment_bytes(3_000);
 
-/// A volume that keeps a copy of itself behind each change.
+/// A volume that keeps a copy of itself after each change.
 #[derive(Clone, Default)]
 struct Watched(Volume, Arc<Mutex<Vec<Volume>>>);
 

@@ -1,4 +1,4 @@
-//! The state machine by itself: a state that was restored from its pieces goes on as the original does.
+//! The state machine by itself: a state that was restored from its pieces continues as the original does.
 
 use std::time::Duration;
 

@@ -72,7 +72,7 @@ async fn a_revision_that_is_longer_than_many_pages_comes_whole() {
     }
     store.delete(Keys::all()).await.unwrap();
     store.put(key(1), "again").await.unwrap();
-    // The pages of these end in the middle of the revision, with and without events behind that.
+    // The pages of these end in the middle of the revision, with and without events after that.
     for (first, end) in [(0, 10_000), (0, 2), (1, 9_000)] {
         let mut watch = store.watch(Keys::between(key(first), key(end)), Revision(12));
         let deleted = Vec::from_iter((first..end).map(|number| format!("-{}", key(number))));

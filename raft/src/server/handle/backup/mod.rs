@@ -29,7 +29,7 @@ use crate::types::{BootNumber, ClusterId, LogId, LogIndex, NodeId, Peer};
 
 const MAGIC: &[u8; 8] = b"SQUALLBK";
 
-/// The length of a read. The name and the snapshot's header lie within the first one.
+/// The length of a read. The name and the snapshot's header are within the first one.
 const READ_BYTES: u64 = 1 << 20;
 
 /// The bytes of a backup, on their way from a member.
@@ -42,7 +42,7 @@ pub struct Backup<E: Env> {
     offset: u64,
     /// True once the first record has named `last` or a newer entry. A disk may return an older snapshot, whose checksums are right.
     has_header: bool,
-    /// `None` behind the last record.
+    /// `None` after the last record.
     records: Option<Records>,
 }
 

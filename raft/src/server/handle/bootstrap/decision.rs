@@ -1,12 +1,12 @@
-//! Decides from the answers of its list whether a node founds a cluster, and which address is its own. Pure functions.
+//! Decides from the answers of its list whether a node bootstraps a cluster, and which address is its own. Pure functions.
 //!
-//! A node founds a cluster only if all of this holds:
+//! A node bootstraps a cluster only if all of this holds:
 //!
 //! 1. Its list is complete: it reaches this node, and at every address a node answers that has no cluster.
 //! 2. The number of nodes is known. Either each name stands for one node, or the settings give the number. A name with several
 //!    addresses and a load balancer show only the nodes that are up.
 //! 3. All those nodes tell that their lists reach the same nodes. So lists that overlap and differ found nothing.
-//! 4. It has the lowest id of those that may found.
+//! 4. It has the lowest id of those that may bootstrap.
 //!
 //! Not here: the questions, the waits and the calls from outside the list ([`super::discovery`]).
 
@@ -163,7 +163,7 @@ impl<'a> Round<'a> {
         if is_claimed { before.filter(are_same_nodes) } else { self.bootstrappers().ok() }
     }
 
-    /// Checks all rules. Returns the reason why this node does not found the cluster.
+    /// Checks all rules. Returns the reason why this node does not bootstrap the cluster.
     pub fn bootstraps(self) -> Result<(), String> {
         let ours = self.bootstrappers()?;
         for (Sighting { address, .. }, Card { node, told, .. }) in self.others() {
@@ -171,7 +171,7 @@ impl<'a> Round<'a> {
                 Some(theirs) if theirs != ours => {
                     return Err(format!("{address}: found a list that reaches other nodes, expected the same `join` on all"));
                 }
-                // A node of 37f09a7 tells nothing. It founds if it has the lowest id, too.
+                // A node of 37f09a7 tells nothing. It bootstraps if it has the lowest id, too.
                 None if told.start.is_some() => {
                     return Err(format!("{address} is not ready to bootstrap a cluster; see its log"));
                 }

@@ -1,12 +1,12 @@
-//! The questions of a node before its server boots. With an empty folder it finds its cluster, or founds one. With a used folder it
-//! looks for copies of that folder, and for its own address.
+//! The questions of a node before its server boots. With an empty folder it finds its cluster, or bootstraps one. With a used folder
+//! it looks for copies of that folder, and for its own address.
 //!
 //! The node asks every address of its list, and answers the same question meanwhile ([`Responder`]).
 //!
-//! - If a cluster with a quorum answers, an empty node joins it. So a founder that has lost its disk joins, too.
-//! - If the [census](super::decision) allows it, the node claims the founding. It then asks all again, and founds only if that still
-//!   holds. Of two nodes that claim at once, at least one sees the other.
-//! - A member that calls stops the founding. The node joins that caller only if its list names no other node, because another
+//! - If a cluster with a quorum answers, an empty node joins it. So a bootstrapper that has lost its disk joins, too.
+//! - If the [census](super::decision) allows it, the node claims the bootstrap. It then asks all again, and bootstraps only if that
+//!   still holds. Of two nodes that claim at once, at least one sees the other.
+//! - A member that calls stops the bootstrap. The node joins that caller only if its list names no other node, because another
 //!   deployment may have had the address before.
 //!
 //! Not here: the changes that make the node a member ([`crate::server::handle::start::join`]).
@@ -54,9 +54,9 @@ pub(in crate::server::handle) struct Search<'a, E> {
     pub given: Option<String>,
     /// The address of its listener.
     pub bound: String,
-    /// The node founds nothing before this time, because members of its former cluster need a moment to dial it.
+    /// The node bootstraps nothing before this time, because members of its former cluster need a moment to dial it.
     pub quiet_until: LocalTime,
-    /// The reason why its folder forbids a founding, if there is one.
+    /// The reason why its folder forbids a bootstrap, if there is one.
     pub no_bootstrap: Option<String>,
     pub until: LocalTime,
     pub scale: Scale,
@@ -179,7 +179,8 @@ impl<E: Env> Search<'_, E> {
         if let Some((seen, copy)) =
             copies.find(|(_, copy)| *has_met_copy || !copy.told.yields).filter(|_| !mutant!(RestoredCopiesContinue))
         {
-            // A supervisor starts this node again, also while the other one is down. Only a founder's folder could lead alone then.
+            // A supervisor starts this node again, also while the other one is down. Only a bootstrapper's folder could lead alone
+            // then.
             if !has_met_copy && record.is_bootstrapper() {
                 record::note_copy(self.env).await.map_err(Obstacle::Final)?;
             }
@@ -308,7 +309,7 @@ impl<E: Env> Search<'_, E> {
         Err(refuse(format!("{address}: {found}")))
     }
 
-    /// Checks that no caller speaks against a founding.
+    /// Checks that no caller speaks against a bootstrap.
     fn check_calls(&self, round: Round<'_>) -> Result<(), String> {
         let calls = lock(&self.responder.calls).clone();
         if let Some(Invitation { cluster, address }) = calls.operator.or(calls.member.map(|(member, _)| member)) {
@@ -322,7 +323,7 @@ impl<E: Env> Search<'_, E> {
         round.seen.first().filter(|_| is_shared).map_or(Ok(()), |seen| Err(uncounted(&seen.name)))
     }
 
-    /// Founds a cluster if it is this node's turn.
+    /// Bootstraps a cluster if it is this node's turn.
     async fn found(&self, round: Round<'_>) -> Result<(Record, String), Obstacle> {
         if !self.settings.bootstraps() {
             return Err(wait("the folder is empty, and the settings forbid this node to bootstrap a cluster".to_owned()));

@@ -49,7 +49,7 @@ impl Responder {
         let (tasks, places) = (Tasks::new(env.clone()), Arc::new(Semaphore::new(QUESTIONS_MAX)));
         let scale = Scale(lock(&self.answer).told.election_timeout_ns.unwrap_or(0));
         let mut work = std::pin::pin!(work);
-        // Kept until this future ends or is dropped, which aborts the answers under way.
+        // Kept until this future ends or is dropped, which aborts the answers in flight.
         let mut in_flight = VecDeque::new();
         loop {
             let next = async { (Arc::clone(&places).acquire_owned().await, listener.accept().await) };

@@ -75,7 +75,7 @@ async fn act_on<E: Env>(inner: &Inner<E>, seen: &[Sighting]) {
     }
 }
 
-/// The reason why a member that has read its folder must not go on, if there is one.
+/// The reason why a member that has read its folder must not continue, if there is one.
 pub(in crate::server::handle) fn objection(own: &Status, seen: &[Sighting]) -> Option<String> {
     // A peer that has lost its disk and has begun anew must not keep the members with the data from starting.
     let has_begun_empty = |theirs: &Status| {

@@ -1,4 +1,5 @@
-//! A leader removes a voter that has been silent for long, if the cluster has more voters than [its setting](crate::server::handle::Builder::voters).
+//! A leader removes a voter that has been silent for long, if the cluster has more voters than [its
+//! setting](crate::server::handle::Builder::voters).
 //!
 //! Such a voter remains when a new machine starts before an old one stops. It weakens the quorum, and keeps an upgrade from ending.
 //!

@@ -1,10 +1,11 @@
 //! Makes a running node a member, by changes that it sends to the leader.
 //!
 //! The node becomes a learner, catches up, and then gets its vote. That last change also removes the members whose place it takes.
-//! Each step looks at the members first, so a start goes on wherever an earlier one ended. Catching up is no change under way, so
+//! Each step looks at the members first, so a start continues wherever an earlier one ended. Catching up is no change in flight, so
 //! nodes that join at the same time do not hinder each other.
 //!
-//! Not here: the choice of the members that leave ([`super::replacement`]), the search for members that have moved ([`crate::server::handle::maintenance`]).
+//! Not here: the choice of the members that leave ([`super::replacement`]), the search for members that have moved
+//! ([`crate::server::handle::maintenance`]).
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;

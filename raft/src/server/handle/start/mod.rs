@@ -170,7 +170,7 @@ fn check_finished(folder: &Path) -> Result<(), BuildError> {
 }
 
 impl Settings {
-    /// Returns whether the node may found a cluster.
+    /// Returns whether the node may bootstrap a cluster.
     pub(super) fn bootstraps(&self) -> bool {
         (self.may_found || mutant!(ForbiddenBootstrap)) && self.role == Role::Voter
     }

@@ -1,6 +1,6 @@
 //! The facts that a member's state machine, its driver and its survey share.
 //!
-//! Not here: the decisions behind them ([`super::levels`], [`super::states`]).
+//! Not here: the decisions after them ([`super::levels`], [`super::states`]).
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -71,7 +71,7 @@ impl RefUnwindSafe for Board {}
 pub(super) struct Facts {
     /// The level that all members read; `None` for a state machine without a handle.
     pub agreed: Option<Level>,
-    /// The number of changes of the members that no round has looked at yet.
+    /// The number of membership changes that no round has looked at yet.
     pub doubts: u64,
     /// True if something was refused for its format.
     pub wants_second_format: bool,
@@ -154,7 +154,7 @@ impl Board {
         facts.snapshot_refusal.is_none()
     }
 
-    /// The reason why the last snapshot was refused, if it lies in the state itself.
+    /// The reason why the last snapshot was refused, if it is in the state itself.
     pub fn state_fault(&self) -> Option<String> {
         lock(&self.facts).snapshot_refusal.clone().filter(|why| why != WAITING)
     }

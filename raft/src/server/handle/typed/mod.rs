@@ -150,7 +150,7 @@ impl<M> Drop for Typed<M> {
 
 impl<M: Machine> Clone for Typed<M> {
     fn clone(&self) -> Self {
-        // A restore may be under way, whose parts cannot be decoded yet.
+        // A restore may be in flight, whose parts cannot be decoded yet.
         let mut copy = if self.state.get().is_some() { self.view() } else { self.fresh() };
         if self.state.get().is_none() {
             (copy.encoded, copy.pieces, copy.digest) = (self.encoded.clone(), self.pieces.clone(), self.digest);

@@ -1,6 +1,6 @@
-//! The settings of rustls for one certificate, its key and the trusted authorities.
+//! The settings of rustls for one certificate, its key and the trusted CAs.
 //!
-//! Sessions are never resumed, so each handshake checks the certificates against the present time and authorities.
+//! Sessions are never resumed, so each handshake checks the certificates against the present time and CAs.
 //!
 //! Not here: the checks of a certificate ([`super::verifier`]).
 
@@ -30,7 +30,7 @@ pub(super) struct Credentials {
     /// Our certificate, and then the intermediate ones.
     chain: Vec<CertificateDer<'static>>,
     origin: Origin,
-    /// The trusted authority that vouches for our certificate, and its file.
+    /// The trusted CA that vouches for our certificate, and its file.
     authority: (Option<Period>, Origin),
     of_dialled: Arc<MembersOnly>,
     of_accepted: Arc<dyn ClientCertVerifier>,
@@ -83,7 +83,7 @@ impl Credentials {
         })
     }
 
-    /// Checks that members with the same authorities accept our certificate now, whichever side dials.
+    /// Checks that members with the same CAs accept our certificate now, whichever side dials.
     pub(super) fn check_member(&self) -> Result<(), TlsError> {
         if self.identity.role() != Role::Member {
             return Err(self.error(format!("found {}, expected the role member for a server", self.identity)));
@@ -103,7 +103,7 @@ impl Credentials {
         if Period::of(&self.chain[0]).is_none_or(is_valid) { Ok(()) } else { Err(self.error(format!("it {}", Flaw::Expired))) }
     }
 
-    /// A line for each certificate that soon expires, from ours up to its authority.
+    /// A line for each certificate that soon expires, from ours up to its CA.
     pub(super) fn warnings(&self, now_s: u64) -> Vec<String> {
         let ours = [("the certificate", Period::of(&self.chain[0]), &self.origin)];
         let intermediates = self.chain[1..].iter().map(|one| ("an intermediate certificate", Period::of(one), &self.origin));
@@ -120,7 +120,7 @@ impl Credentials {
     }
 }
 
-/// The period of the authority that vouches longest for a chain. The others may be left from a rotation, and their end does no harm.
+/// The period of the CA that vouches longest for a chain. The others may be left from a rotation, and their end does no harm.
 fn period_of_signer(
     cas: &[CertificateDer<'_>],
     chain: &[CertificateDer<'_>],

@@ -1,7 +1,7 @@
 //! Mutual TLS 1.3 over any network, by rustls.
 //!
-//! Each side shows a certificate of a trusted authority that states its role. The side that dials accepts only members. It does not
-//! compare host names, because members may move, and Raft's own handshake checks which member has answered.
+//! Each side shows a certificate of a trusted CA that states its role. The side that dials accepts only members. It does not compare
+//! host names, because members may move, and Raft's own handshake checks which member has answered.
 //!
 //! Read next: `material` for the files, `credentials` for their checks, `renewal` for new files, `layer` for the handshakes.
 
@@ -42,7 +42,7 @@ pub enum TlsMode {
     Optional,
 }
 
-/// The certificate and key of a member, an operator or a client, and the authorities that it trusts.
+/// The certificate and key of a member, an operator or a client, and the CAs that it trusts.
 ///
 /// The certificate states role and name in one subject alternative name: `URI:squall:member:NAME`, `URI:squall:operator:NAME` or
 /// `URI:squall:client:NAME`. Clones share their certificates, so [`Self::reload`] on one of them has effect on all.
@@ -62,7 +62,7 @@ struct Shared {
 }
 
 impl Tls {
-    /// Reads three PEM files. `authority` may hold several certificates. `certificate` may go on with intermediate ones.
+    /// Reads three PEM files. `authority` may hold several certificates. `certificate` may continue with intermediate ones.
     ///
     /// Renewed files are picked up before the next handshake. Until all three fit together, the previous ones stay in use.
     ///

@@ -33,7 +33,8 @@ const SCRIPT: [(&str, Range<u64>, u64, usize); 14] = [
 /// Tests a [`LogStore`] against its contract: appends, truncations, purges, limits of reads, and the content after it is opened
 /// again. It cannot tell whether a store syncs, nor in which order.
 ///
-/// `open` must return the same store each time, which is empty at first. The one before is dropped by then. The test leaves data in it.
+/// `open` must return the same store each time, which is empty at first. The one before is dropped by then. The test leaves data in
+/// it.
 ///
 /// # Errors
 /// The first wrong answer, error or panic of the store.
@@ -48,7 +49,7 @@ pub fn check_log_store<L: LogStore>(mut open: impl FnMut() -> io::Result<L>) -> 
         step(&format!("writing {name}"), || store.write(&batch))?;
         model.write(&batch);
         step(&format!("after {name}"), || model.compare(&mut store))?;
-        // A truncation and the batch behind it also meet in one opening, where a cache may be stale.
+        // A truncation and the batch after it also meet in one opening, where a cache may be stale.
         if !name.starts_with("a truncation of") && name != "many records" {
             drop(store);
             store = step(&format!("opening it again after {name}"), &mut open)?;

@@ -35,7 +35,8 @@ const SCRIPT: [(&str, Action, u64, u64, usize); 10] = [
 /// Tests a [`SnapshotStore`] against its contract: publishing, cancelling, replacing and removing, the order of the list, reads from
 /// offsets, and the content after it is opened again. It cannot tell whether a store syncs.
 ///
-/// `open` must return the same store each time, which is empty at first. The one before is dropped by then. The test leaves data in it.
+/// `open` must return the same store each time, which is empty at first. The one before is dropped by then. The test leaves data in
+/// it.
 ///
 /// # Errors
 /// The first wrong answer, error or panic of the store.

@@ -1,8 +1,8 @@
 //! Encodes messages into bytes and decodes them, for the writer and the reader of a connection.
 //!
-//! A message that fits in [`Limits::part_bytes`] travels in one frame of its own kind. A longer one travels in several
-//! frames of kind `Part` and a final `Last`. Other frames may stand between them, so a megabyte of entries delays a
-//! heartbeat by at most one part. At most one long message is under way per direction.
+//! A message that fits in [`Limits::part_bytes`] travels in one frame of its own kind. A longer one travels in several frames of kind
+//! `Part` and a final `Last`. Other frames may stand between them, so a megabyte of entries delays a heartbeat by at most one part. At
+//! most one long message is in flight per direction.
 //!
 //! ```text
 //!  payload of a part:   0         4      5
@@ -140,7 +140,7 @@ pub enum CodecError {
         found_kind: Kind,
         /// The ordinal of the next part.
         expected: u32,
-        /// The kind of the message under way, or the part's own kind if there is none.
+        /// The kind of the message in flight, or the part's own kind if there is none.
         expected_kind: Kind,
     },
     /// A part has no content, or belongs to a kind that is never sent in parts.

@@ -1,4 +1,5 @@
-//! Certificates that are renewed, expire or cannot be used. Each error names the file and the cause, and a running member keeps its old ones.
+//! Certificates that are renewed, expire or cannot be used. Each error names the file and the cause, and a running member keeps its
+//! old ones.
 
 use std::fs;
 use std::os::unix::fs::symlink;

@@ -56,7 +56,7 @@ impl Authority {
         Issued { certificate: params.signed_by(&key, &self.0).expect("a certificate").pem(), key: key.serialize_pem() }
     }
 
-    /// Trusts this authority, and shows that certificate.
+    /// Trusts this CA, and shows that certificate.
     fn trusted_by(&self, issued: &Issued) -> Tls {
         Tls::from_pem(self.pem(), &issued.certificate, &issued.key).expect("valid PEM")
     }

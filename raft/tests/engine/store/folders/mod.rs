@@ -139,7 +139,7 @@ fn a_file_that_is_cut_anywhere_is_reported_unless_it_is_the_newest_and_not_reser
     }
 }
 
-/// An unavoidable silent loss: exactly the frames of the newest segment behind the first `newest_frames` are gone.
+/// An unavoidable silent loss: exactly the frames of the newest segment after the first `newest_frames` are gone.
 fn assert_limit(found: &Outcome, sample: &Sample, newest_frames: usize, what: &str) {
     let expected = sample.state_with(newest_frames);
     let same = match found {
@@ -167,7 +167,7 @@ fn files_that_changed_places_are_refused() {
     }
 }
 
-/// Names before, between and behind all segments, each with its own base index and with another.
+/// Names before, between and after all segments, each with its own base index and with another.
 fn other_names(files: &Files) -> Vec<SegmentId> {
     let ids: Vec<_> = files.iter().map(|(name, _)| SegmentId::parse(name).expect("a segment")).collect();
     let uniques: Vec<u64> =

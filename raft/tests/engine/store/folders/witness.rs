@@ -1,5 +1,5 @@
-//! Rot in a frame may hit its payload and a stamp. Then only the data behind the frame proves that it was synced. If that data
-//! is a torn write, recovery overwrites it.
+//! Rot in a frame may hit its payload and a stamp. Then only the data after the frame proves that it was synced. If that data is a
+//! torn write, recovery overwrites it.
 //!
 //! The first boot used to report a damaged entry. The second one took the frame for torn and cut it off, together with the vote
 //! in it. So recovery writes a witness first.
@@ -12,7 +12,7 @@ use squall_raft::types::BootNumber;
 use super::sample::{Files, Outcome, Sample, options, outcome, small};
 use crate::disk::{Disk, Draws};
 
-/// A sample whose last frame has lost its last sector. Behind it lie the remains of a torn write, from the given sector on.
+/// A sample whose last frame has lost its last sector. After it lie the remains of a torn write, from the given sector on.
 fn rotten_then_torn(preallocate: bool, torn_from_sector: usize) -> (Sample, Files) {
     let sample = Sample::live(preallocate, &super::program());
     let (at, _, newest) = sample.newest();

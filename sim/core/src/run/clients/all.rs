@@ -20,7 +20,7 @@ pub struct Clients<S: System> {
     sources: Option<Sources>,
     totals: Totals,
     pub(in crate::run) live: Option<Live<S::Spec>>,
-    /// The nodes that they ask, in ascending order: all at first, and then the core. A system may name others.
+    /// The nodes that they ask, in ascending order: all at first, and then the healthy quorum. A system may name others.
     #[doc(hidden)]
     pub asked: Vec<NodeId>,
 }

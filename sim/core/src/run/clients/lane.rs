@@ -357,7 +357,7 @@ impl<S: System> Lane<S> {
         self.on_unknown(shared, context);
     }
 
-    /// Goes on after an attempt that may have had an effect.
+    /// Continues after an attempt that may have had an effect.
     fn on_unknown(&mut self, shared: &mut Shared<S>, context: &mut ClientContext<'_, S>) {
         if self.asked().is_none_or(|asked| S::Caller::may_repeat(context.subject, asked)) {
             self.retry(shared, context);

@@ -1,8 +1,8 @@
 //! Clients: each one works through its planned operations and records the answers.
 //!
-//! A client is a small state machine. Its inputs are alarms and answers. Its outputs are requests to send and alarms to
-//! set. It has a lane for each operation that it may have under way at the same time; most clients have one. Not here:
-//! the arena that carries requests, and the judgement. Read next: `lane.rs`, one operation, then [`crate::run::Run`].
+//! A client is a small state machine. Its inputs are alarms and answers. Its outputs are requests to send and alarms to set. It has a
+//! lane for each operation that it may have in flight at the same time; most clients have one. Not here: the arena that carries
+//! requests, and the judgement. Read next: `lane.rs`, one operation, then [`crate::run::Run`].
 
 #[doc(hidden)]
 pub mod all;
@@ -156,7 +156,7 @@ pub struct ClientContext<'a, S: System> {
     pub history: &'a mut HistoryOf<S>,
     /// The place in the log of each finished operation, if the run keeps its history as text.
     pub sources: Option<&'a mut Sources>,
-    /// The checker that judges operations while the run goes on, if there is one.
+    /// The checker that judges operations while the run continues, if there is one.
     pub live: Option<&'a mut Live<S::Spec>>,
     /// Totals over all clients.
     pub totals: &'a mut Totals,

@@ -120,7 +120,7 @@ impl<S: System> Context<'_, S> {
         self.tried.note(fault, took_effect);
     }
 
-    /// The core and the times of the liveness phase.
+    /// The healthy quorum and the times of the liveness phase.
     #[doc(hidden)]
     pub fn healing(&self) -> &Healing {
         self.healing

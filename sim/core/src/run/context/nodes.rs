@@ -128,14 +128,14 @@ impl<S: System> Context<'_, S> {
         self.arena.put_folder(node, folder);
     }
 
-    /// Records a slip that has happened, or that the atlas has forbidden.
+    /// Records an operator error that has happened, or that the atlas has forbidden.
     #[doc(hidden)]
     pub fn slipped(&mut self, node: NodeId, fault: u32, kind: SlipKind, happened: bool) {
         self.arena.inflict(node, fault, DiskFault::Slip(kind), happened, &mut Both::of(self.judge, self.observer));
         self.tried.note(fault, happened);
     }
 
-    /// Takes the tail of latencies from the disks of the core.
+    /// Takes the tail of latencies from the disks of the healthy quorum.
     #[doc(hidden)]
     pub fn end_slow_operations(&mut self) {
         let weather = DiskWeather { slow_ppm: 0, ..settings::disks(self.plan, self.plan.disk.fsync, false) };

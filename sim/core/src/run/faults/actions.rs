@@ -95,7 +95,7 @@ pub enum Action {
     /// Tell a node to campaign.
     #[deprecated(note = "faults output `Action::Order`")]
     Campaign(u64),
-    /// Ask the leader to hand over to a node.
+    /// Ask the leader to transfer leadership to a node.
     #[deprecated(note = "faults output `Action::Order`")]
     HandOver(u64),
     /// Ask the leader to change the place of some nodes.
@@ -132,7 +132,7 @@ pub enum Action {
         /// Set if the atlas is not asked.
         outside_atlas: bool,
     },
-    /// Flip bits of a disk in a place that is looked up in the log that lies there, if the atlas allows it.
+    /// Flip bits of a disk in a place that is looked up in the log that is there, if the atlas allows it.
     Rot {
         /// The node that owns the disk.
         node: u64,
@@ -161,22 +161,22 @@ pub enum Action {
         /// Set if the operation was carried out before the crash.
         executed: bool,
     },
-    /// Let the next start of a node meet a slip, if the atlas allows it then.
+    /// Let the next start of a node meet an operator error, if the atlas allows it then.
     Slip {
         /// The node.
         node: u64,
         /// The fault's place in the plan.
         fault: u32,
-        /// The slip.
+        /// The operator error.
         slip: Slip,
     },
-    /// Give an operator's order.
+    /// Give an operator's request.
     Order {
         /// The fault's place in the plan.
         fault: u32,
         /// The node that gets it; each node that leads if there is none.
         to: Option<u64>,
-        /// The order.
+        /// The admin request.
         order: Order,
     },
     /// Begin or end a step in the life of a deployment.
@@ -217,7 +217,7 @@ pub enum Slip {
     FirstMembers(Vec<u64>),
 }
 
-/// An operator's order.
+/// An operator's request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Order {
@@ -225,7 +225,7 @@ pub enum Order {
     Campaign,
     /// Take a snapshot.
     Snapshot,
-    /// Hand over to this node, or to any other one if it gets the order itself.
+    /// Transfer leadership to this node, or to any other one if it gets the admin request itself.
     HandOver(u64),
     /// Change the place of some nodes.
     Members {

@@ -196,7 +196,7 @@ impl Faults {
         &self.inexpressible
     }
 
-    /// The number of faults of each kind that took effect. Orders are missing, because their answers decide.
+    /// The number of faults of each kind that took effect. Admin requests are missing, because their answers decide.
     #[must_use]
     pub const fn took_effect(&self) -> &BTreeMap<&'static str, u64> {
         &self.took_effect
@@ -325,7 +325,7 @@ impl Faults {
         !self.holds.any(Of::Health(node))
     }
 
-    /// True if no cut in force lies between two nodes, in either direction. A flapping cut counts as a cut all the time.
+    /// True if no cut in force is between two nodes, in either direction. A flapping cut counts as a cut all the time.
     #[must_use]
     pub fn are_linked(&self, one: u64, other: u64) -> bool {
         !self.holds.any(Of::contact(one, other))

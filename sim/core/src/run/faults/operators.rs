@@ -1,4 +1,4 @@
-//! The orders of operators: how faults of this family become actions.
+//! The admin requests: how faults of this family become actions.
 //!
 //! Not here: carrying them out (each system).
 
@@ -9,9 +9,9 @@ use crate::entropy::Stream;
 use crate::run::cluster::Cluster;
 use crate::scenario::{Target, What};
 
-/// Outputs an operator's orders. Returns the nodes that they name; none if the fault is not an operator's.
+/// Outputs an operator's requests. Returns the nodes that they name; none if the fault is not an operator's.
 ///
-/// `asked` gets the orders that are otherwise meant for leaders.
+/// `asked` gets the admin requests that are otherwise meant for leaders.
 pub(super) fn order(
     fault: u32,
     what: &What,
@@ -67,7 +67,7 @@ pub(super) fn life(fault: u32, what: &What, nodes: Vec<u64>, outputs: &mut Outpu
     (if what.is_instant() { Hit::Nothing } else { Hit::Displaced(nodes.clone()) }, nodes)
 }
 
-/// Cuts machines off from the outside, which is the node behind the last machine.
+/// Cuts machines off from the outside, which is the node after the last machine.
 pub(super) fn cut_outside(nodes: Vec<u64>, cluster: &Cluster, outputs: &mut Outputs) -> (Hit, Vec<u64>) {
     let outside = cluster.ids().count() as u64 + 1;
     let links = Vec::from_iter(nodes.iter().flat_map(|node| [(*node, outside), (outside, *node)]));

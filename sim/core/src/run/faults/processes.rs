@@ -1,6 +1,6 @@
 //! Faults that stop processes: those that end and start again, are paused, or run in bursts.
 //!
-//! A process may be held by several faults at once. It goes on when the last one has ended. A pause ends with its process, too.
+//! A process may be held by several faults at once. It continues when the last one has ended. A pause ends with its process, too.
 //! Not here: which nodes are hit (`targets`).
 
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ impl Faults {
         (Hit::Down(nodes.clone()), nodes)
     }
 
-    /// Ends processes, whose next start meets a slip.
+    /// Ends processes, whose next start meets an operator error.
     pub(super) fn slip(&mut self, fault: u32, nodes: Vec<u64>, slip: &Slip, outputs: &mut Outputs) -> (Hit, Vec<u64>) {
         let how = if matches!(slip, Slip::FirstMembers(_)) { Action::Kill } else { Action::PowerLoss };
         let (hit, nodes) = self.take_down(nodes, how, outputs);

@@ -1,13 +1,14 @@
 //! The oracle of the liveness phase: picks the nodes that must make progress although faults stay.
 //!
-//! A *core* is a clique: its members are healthy, every two of them are linked in both directions, and together they
-//! are a quorum of every configuration that any node acts by. The state of nodes outside the core does not excuse it.
-//! A pure function. Not here: the faults in force ([`crate::run::faults`]). Read next: `phases::liveness`.
+//! A *healthy quorum* is a clique: its members are healthy, every two of them are linked in both directions, and together they are a
+//! quorum of every configuration that any node acts by. The state of nodes outside the healthy quorum does not excuse it. A pure
+//! function. Not here: the faults in force ([`crate::run::faults`]). Read next: `phases::liveness`.
 
 use squall_raft::membership::Configuration;
 use squall_raft::types::NodeId;
 
-/// Returns the largest core. Among equally large cores it is the one with the lowest node numbers. `None` if there is no core.
+/// Returns the largest healthy quorum. Among equally large healthy quorums it is the one with the lowest node numbers. `None` if there
+/// is no healthy quorum.
 ///
 /// It tries every set of nodes, because clusters are small.
 ///
@@ -66,7 +67,7 @@ mod tests {
         Configuration::of_voters(ids(numbers)).expect("voters")
     }
 
-    /// A core of five voters where these pairs are cut.
+    /// A healthy quorum of five voters where these pairs are cut.
     fn cut(pairs: &[(u64, u64)]) -> Option<Vec<NodeId>> {
         let are_linked = |one: NodeId, other: NodeId| !pairs.contains(&(one.0, other.0)) && !pairs.contains(&(other.0, one.0));
         core(&[voters(&[1, 2, 3, 4, 5])], |_| true, are_linked)

@@ -26,7 +26,7 @@ pub const HANDLES: &str = "handles";
 pub struct Outcome {
     /// The first property that was violated, if any.
     pub violation: Option<Box<Violation>>,
-    /// The permanent faults left no core, so no progress was demanded.
+    /// The permanent faults left no healthy quorum, so no progress was demanded.
     pub unavailable: bool,
     /// The trace hash: equal for equal runs, everywhere.
     pub hash: u64,
@@ -194,7 +194,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
     }
 }
 
-/// Searches a history for an order that a model allows.
+/// Searches a history for an admin request that a model allows.
 #[doc(hidden)]
 pub fn search<M: Model>(model: &M, operations: Vec<Operation<M::Input, M::Output>>, search_max: u64) -> Option<WrongAnswer> {
     let history = match History::new(operations) {

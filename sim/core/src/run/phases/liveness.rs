@@ -1,13 +1,13 @@
 //! The liveness phase: heals the cluster, picks the nodes that must make progress, and checks that they do.
 //!
-//! Temporary faults end everywhere. Permanent faults remain only outside the *core*, the set of nodes that an oracle
-//! picks ([`crate::run::phases::clique`]). Inside the core everything is healed. Each system states its own demands.
+//! Temporary faults end everywhere. Permanent faults remain only outside the *healthy quorum*, the set of nodes that an oracle picks
+//! ([`crate::run::phases::clique`]). Inside the healthy quorum everything is healed. Each system states its own demands.
 //!
-//! The time limit is [`settle_election_timeouts`](Plan::settle_election_timeouts). Its unit is the largest election timeout T on
-//! true clocks, and the core's clocks are true now. A leader that cannot serve steps down within 2 T: a whole T without answers,
-//! noticed with the next heartbeat. Leader stickiness ends within T. The lowest priority waits 3 T longer. Clients that back off
-//! ask again within 11 T (eight times 400 ms at 300 ms). A leader needs 2 T to commit and to bring all replicas up to date. The
-//! rest is for elections: with 40 T these are 21 rounds, and each one elects a leader with a probability of more than a half.
+//! The time limit is [`settle_election_timeouts`](Plan::settle_election_timeouts). Its unit is the largest election timeout T on true
+//! clocks, and the healthy quorum's clocks are true now. A leader that cannot serve steps down within 2 T: a whole T without answers,
+//! noticed with the next heartbeat. Leader stickiness ends within T. The lowest priority waits 3 T longer. Clients that back off ask
+//! again within 11 T (eight times 400 ms at 300 ms). A leader needs 2 T to commit and to bring all replicas up to date. The rest is
+//! for elections: with 40 T these are 21 rounds, and each one elects a leader with a probability of more than a half.
 //!
 //! The second half of that time is quiet: clients begin no operations, no late duplicates are sent, and nothing from
 //! the safety phase is still in flight. Without such a pause the replicas of a busy cluster are never equal.
@@ -31,7 +31,7 @@ use crate::scenario::{Mark, Quiet};
 use crate::system::{Caught, Hooks, Judging, Notice, Proposal, Standing, Symptom, System, Watcher};
 use crate::world::ClientId;
 
-/// The core and the times of the liveness phase.
+/// The healthy quorum and the times of the liveness phase.
 #[derive(Clone, Debug)]
 #[doc(hidden)]
 pub struct Healing {
@@ -54,7 +54,8 @@ impl Healing {
 }
 
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
-    /// Ends every temporary fault, picks the core, and removes the bad conditions that the core had from the start.
+    /// Ends every temporary fault, picks the healthy quorum, and removes the bad conditions that the healthy quorum had from the
+    /// start.
     pub(in crate::run) fn heal(&mut self, observer: &mut Watcher<'_, S>) {
         let mut outputs = Outputs::default();
         self.faults.heal(&mut outputs);
@@ -97,7 +98,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
         marks.hit_if(leader_outside, Mark::LeaderOutsideCore);
     }
 
-    /// Makes clocks true and resets links to the baseline, except for effects of faults in force outside the core.
+    /// Makes clocks true and resets links to the baseline, except for effects of faults in force outside the healthy quorum.
     fn calm_down(&mut self, observer: &mut Watcher<'_, S>) {
         let network = settings::calm(&self.plan.network);
         self.faults.calm_down(Calm { network, fsync: self.plan.disk.fsync, rates_ppm: BTreeMap::new() });

@@ -54,7 +54,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
             return;
         };
         self.notify(Notice::FaultBegins(&fault.what, nodes), observer);
-        // A disk fault reports its own effect when it is injected, and an order when it is answered.
+        // A disk fault reports its own effect when it is injected, and an admin request when it is answered.
         if !matches!(fault.what.family(), Family::Storage | Family::Operator) {
             self.tried.note(i, true);
         }
@@ -181,7 +181,7 @@ impl<S: System, A: Arena<S::Process>> Run<S, A> {
 
 /// Totals of the faults.
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
-    /// The number of faults that took effect so far, by kind. Orders count unless they were refused or reached nobody.
+    /// The number of faults that took effect so far, by kind. Admin requests count unless they were refused or reached nobody.
     pub(in crate::run) fn faults_that_took_effect(&self) -> BTreeMap<String, u64> {
         let mut counts = self.faults.took_effect().clone();
         for (fault, i) in self.plan.faults.iter().zip(0..).filter(|(fault, _)| fault.what.family() == Family::Operator) {

@@ -57,7 +57,7 @@ pub struct Steering {
 }
 
 impl<S: System, A: Arena<S::Process>> Run<S, A> {
-    /// Applies the steering before a step. Returns whether the run goes on.
+    /// Applies the steering before a step. Returns whether the run continues.
     pub(crate) fn steer(&mut self, steering: &mut Steering) -> bool {
         if let Some((_, seed)) = steering.branch.take_if(|(events, _)| *events <= self.arena.events()) {
             self.arena.reseed(Entropy::new(seed));

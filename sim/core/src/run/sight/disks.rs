@@ -105,7 +105,7 @@ impl Disks {
         }
     }
 
-    /// Notes that a slip has given a node an earlier folder.
+    /// Notes that an operator error has given a node an earlier folder.
     pub fn went_back(&mut self, node: u64, is_impostor: bool) {
         self.nodes[position(node)] = Notes { was_broken: true, is_impostor, ..Notes::default() };
         self.has_spoilt = true;

@@ -1,4 +1,4 @@
-//! Looks into nodes while a run goes on. A restart or the next heartbeat repairs most wrong counts before the run ends.
+//! Looks into nodes while a run continues. A restart or the next heartbeat repairs most wrong counts before the run ends.
 //!
 //! Nodes take turns. A node is also audited right after a rare event, such as a truncation.
 //! Not here: the invariants of a single node ([`Node::audit`]), and those of an idle cluster (`liveness::silence`).
@@ -237,7 +237,7 @@ fn audit_synced<S: Subject>(cx: &mut Context<'_, S>, node: NodeId, is_meant: imp
     }
 }
 
-/// Judges a frame that a running node begins to write. A start takes a frame for rotten if torn data lies behind it.
+/// Judges a frame that a running node begins to write. A start takes a frame for rotten if torn data is after it.
 pub(super) fn audit_frame<S: Subject>(cx: &mut Context<'_, S>, node: NodeId, op: &DiskOp) {
     if let DiskOp::WriteSync { file, .. } = op
         && matches!(Owner::of(file), Owner::Segment(_))
@@ -315,8 +315,8 @@ fn audit_purge<S: Subject>(cx: &mut Context<'_, S>, node: NodeId, last: LogIndex
     }
 }
 
-/// The end of the oldest snapshot that a leader sends to a follower that answers and can store it. That follower goes on with
-/// the log behind it, and keeps it while it catches up.
+/// The end of the oldest snapshot that a leader sends to a follower that answers and can store it. That follower continues with the
+/// log after it, and keeps it while it catches up.
 fn needed_after<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> Option<LogIndex> {
     let (now, span_ns) = (cx.local_now(node)?, cx.plan.engine.election_timeout.high.0);
     cx.with_process(node, |process| {

@@ -8,7 +8,7 @@
 //! | [`caller`], [`subject`] | the requests of clients |
 //! | [`judge`], [`checks`] | the judgement of events |
 //! | `audits`, `drills` | looks into nodes, and scripts for copies of them |
-//! | [`operator`] | orders, slips, renewals and chosen rot |
+//! | [`operator`] | admin requests, operator errors, renewals and chosen rot |
 //! | `liveness` | the demands for progress |
 //! | [`words`], `view` | events and states as text |
 //! | `madsim` | the arena that also runs the driver |

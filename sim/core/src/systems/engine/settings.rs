@@ -13,8 +13,8 @@ use crate::run::settings::SettingsError;
 use crate::scenario::What;
 use crate::scenario::check::OLDER_RELEASES;
 
-/// The kinds of messages of each older release. They have added snapshots, changes of the members, handovers, reads at followers,
-/// and witnesses.
+/// The kinds of messages of each older release. They have added snapshots, membership changes, leadership transfers, reads at
+/// followers, and witnesses.
 const OLDER_KINDS: [u64; OLDER_RELEASES] = [KINDS_AT_FIRST, 21, KINDS_WITH_CHANGES, 25, 27, 28];
 
 /// The port on which every node listens.
@@ -83,7 +83,7 @@ pub fn driver(plan: &Plan) -> DriverLimits {
         peer_messages_max: count(engine.peer_messages_max),
         batch_requests_max: count(engine.batch_requests_max),
         older_nodes: count(engine.older_nodes),
-        // No release can found a cluster with witnesses unless it knows them.
+        // No release can bootstrap a cluster with witnesses unless it knows them.
         older_kinds: if engine.witnesses > 0 { older_kinds.max(KINDS_WITH_WITNESSES) } else { older_kinds },
         older_again: engine.older_again,
         is_tight: engine.tight_driver,

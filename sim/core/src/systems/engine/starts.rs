@@ -14,7 +14,7 @@ use crate::run::context::Context;
 use crate::scenario::Mark;
 
 impl<S: Subject> EngineHooks<S> {
-    /// Lets a node's folder meet its slips. Returns false if the node has lost its disk, and starts later with another one.
+    /// Lets a node's folder meet its operator errors. Returns false if the node has lost its disk, and starts later with another one.
     pub(super) fn prepare_folder(&mut self, cx: &mut Context<'_, S>, node: NodeId) -> bool {
         if self.is_lost(node.0) {
             self.renew(cx, node.0);

@@ -32,7 +32,7 @@ struct OwnView {
     first_term: u64,
     last_index: u64,
     last_term: u64,
-    /// The end of the durable log. A follower acknowledges nothing behind it.
+    /// The end of the durable log. A follower acknowledges nothing after it.
     durable_index: u64,
     commit_index: u64,
     applied_index: u64,

@@ -1,4 +1,4 @@
-//! The excuses of calls: faults, elections, changes of the members, and clocks that do not keep time.
+//! The excuses of calls: faults, elections, membership changes, and clocks that do not keep time.
 
 use squall_raft::config::Limits;
 use squall_raft::observation::Observation;
@@ -16,7 +16,7 @@ use crate::scenario::Join;
 use crate::system::At;
 use crate::world::WorldEvent;
 
-/// A cluster is calm so long after its founding or an election.
+/// A cluster is calm so long after its bootstrap or an election.
 const SETTLED_NS: u64 = 700 * MS;
 
 /// A calm cluster answers within this time. It allows for one attempt at a member that is gone, and for a held command.
@@ -26,7 +26,7 @@ const PROMPT_NS: u64 = 1_200 * MS;
 const SETTLED_STEPS: u64 = 6;
 const PROMPT_STEPS: u64 = 16;
 
-/// The time between two looks at the calls that are under way.
+/// The time between two looks at the calls that are in flight.
 const LOOK_NS: u64 = 100 * MS;
 
 #[derive(Clone)]

@@ -3,7 +3,7 @@
 //! | result | the ledger has the command |
 //! | --- | --- |
 //! | `Ok`, `Failure::Answer` | once, since the call began |
-//! | `Failure::Unknown`, a dropped future | at most once, and not behind its client's next command |
+//! | `Failure::Unknown`, a dropped future | at most once, and not after its client's next command |
 //! | any other failure | never |
 //!
 //! The entry of a fenced command has a term that its member has led, and the one that the call names.
@@ -32,7 +32,7 @@ pub(super) struct Commands {
     calls: BTreeMap<u64, usize>,
     /// For each client of the outside: the place of the last call that was sent alone and has taken effect.
     latest: BTreeMap<u64, usize>,
-    /// The places of the calls that began while their client had no other command under way.
+    /// The places of the calls that began while their client had no other command in flight.
     alone: Vec<usize>,
 }
 

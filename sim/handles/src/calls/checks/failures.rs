@@ -72,7 +72,7 @@ impl Checks {
         CALM.demand(has_cause || end.end.is_some(), "a call fails on a healthy cluster")
     }
 
-    /// Judges the calls that are under way, and `tend`.
+    /// Judges the calls that are in flight, and `tend`.
     pub(super) fn judge_waiting(&mut self, at: At, roster: &Roster) -> Verdict {
         if !self.service.is_built_in() || !self.calm.is_look_due(at.ns) {
             return Ok(());

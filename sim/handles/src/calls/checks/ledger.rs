@@ -24,7 +24,7 @@ pub struct Entry {
     pub at_ns: u64,
     /// The call that has got its answer.
     pub(super) claim: Option<Claim>,
-    /// The calls that have read the state behind it.
+    /// The calls that have read the state after it.
     reads: Vec<Claim>,
 }
 
@@ -46,7 +46,7 @@ pub struct Ledger {
     pub(super) applied: u64,
     /// The number of commands up to the last one that was answered, or that a linearizable read has seen.
     pub(super) answered: usize,
-    /// The digest behind each entry. A restored cluster finds its parent by it.
+    /// The digest after each entry. A restored cluster finds its parent by it.
     digests: BTreeMap<u64, u64>,
     /// The entry of each command, by its session and its number.
     numbered: BTreeMap<(u64, u64), u64>,
@@ -99,7 +99,7 @@ impl Ledger {
         self.entries.push(Entry { effected, at_ns, claim: None, reads: Vec::new() });
     }
 
-    /// Notes a read of the state behind so many commands.
+    /// Notes a read of the state after so many commands.
     pub(super) fn read(&mut self, count: usize, claim: Claim) {
         self.entries[..count].last_mut().map_or(&mut self.first_reads, |entry| &mut entry.reads).push(claim);
     }

@@ -101,7 +101,7 @@ pub struct Checks {
     pub(crate) service: Arc<dyn Service>,
     pub(crate) ledgers: Vec<Ledger>,
     calls: Vec<Begun>,
-    /// The places of the calls that are under way.
+    /// The places of the calls that are in flight.
     open: Vec<usize>,
     commands: Commands,
     calm: Calm,

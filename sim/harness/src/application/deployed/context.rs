@@ -68,7 +68,7 @@ impl Context {
         Self { cluster, ..self }
     }
 
-    /// The number of this machine, as in `n2` of a trace. Remote clients have the number behind the last member's.
+    /// The number of this machine, as in `n2` of a trace. Remote clients have the number after the last member's.
     #[must_use]
     pub fn node(&self) -> u64 {
         self.env.machine().0

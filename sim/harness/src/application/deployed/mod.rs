@@ -80,7 +80,7 @@ struct Machine {
     cluster: Cluster,
     /// The values of [`Context::local`].
     locals: Vec<Arc<dyn Any + Send + Sync>>,
-    /// The text of the state behind an entry, if the trial is thorough.
+    /// The text of the state after an entry, if the trial is thorough.
     state: Option<(LogIndex, String)>,
 }
 

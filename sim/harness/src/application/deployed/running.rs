@@ -17,7 +17,7 @@ use crate::handle::report::Report;
 use crate::handle::service::{Member, Task, Via, is_of_outage};
 use crate::run::record::logs::Origin;
 
-/// The pause after a failure, before a task begins again or a client goes on.
+/// The pause after a failure, before a task begins again or a client continues.
 const PAUSE_NS: u64 = 100_000_000;
 
 /// A call of a client is dropped after this time, so that calls without an end do not pile up.
@@ -51,8 +51,8 @@ impl Deployed {
         all(tasks).await;
     }
 
-    /// Repeats recent reads when a paused process goes on. A real request may then be served before the node's timers fire, but
-    /// the world hands it over only after them.
+    /// Repeats recent reads when a paused process continues. A real request may then be served before the node's timers fire, but the
+    /// world hands it over only after them.
     async fn read_after_pauses(&self, member: &Member) {
         let env = member.env();
         loop {

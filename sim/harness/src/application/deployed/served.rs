@@ -1,4 +1,4 @@
-//! The judge of a user's service code. Each operation must look like its command, carried out once while it was under way.
+//! The judge of a user's service code. Each operation must look like its command, carried out once while it was in flight.
 //!
 //! Service code tells no index, may change a command, and may repeat one that is idempotent. So the judge looks in the ledger for
 //! a place that explains each answer, and for a sender of each change of the state.

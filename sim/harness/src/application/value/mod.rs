@@ -28,7 +28,7 @@ pub enum Value {
     Number(String, &'static str),
     Text(String),
     Bytes(Vec<u8>),
-    /// Items behind `Some`, the name of a variant, or an empty name.
+    /// Items after `Some`, the name of a variant, or an empty name.
     Group(String, Form, Vec<Value>),
     /// In a plan: the path of a value in an earlier answer.
     Reference(String),
@@ -89,7 +89,7 @@ fn differ(path: &str, one: Option<&Value>, other: Option<&Value>) -> String {
     format!("{field} is {one} in one and {other} in the other")
 }
 
-/// The values of a group, each behind the way in which Rust reaches it.
+/// The values of a group, each after the way in which Rust reaches it.
 fn steps(form: Form, items: &[Value]) -> Vec<(String, &Value)> {
     let step = |at: usize, key: &Value| match form {
         Form::Wrapper => String::new(),

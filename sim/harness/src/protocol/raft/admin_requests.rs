@@ -1,4 +1,4 @@
-//! The orders that operators give to the nodes of a Raft. Not here: their times and targets (`run::faults`).
+//! The admin requests that operators give to the nodes of a Raft. Not here: their times and targets (`run::faults`).
 
 use squall_raft::types::NodeId;
 
@@ -10,7 +10,7 @@ use crate::run::context::Context;
 use crate::run::faults::actions::Order as Planned;
 use crate::run::sight::position;
 
-/// An operator's order. Like a request, it may come late or twice, and to a node that does not lead any more.
+/// An operator's request. Like a request, it may come late or twice, and to a node that does not lead any more.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Order {
@@ -18,7 +18,7 @@ pub enum Order {
     Campaign,
     /// Take a snapshot.
     Snapshot,
-    /// Hand the leadership over to the node with this id.
+    /// Transfer leadership to the node with this id.
     HandOver(u64),
     /// Change the members to these ids. A node that leaves keeps running, and may join again. It keeps its journal, unless the
     /// protocol [rejoins](crate::protocol::Protocol::REJOINS).
@@ -38,7 +38,7 @@ enum Place {
     Outside,
 }
 
-/// Gives an order to a node, or to each one that leads.
+/// Sends an admin request to a node, or to each one that leads.
 pub(crate) fn give(
     protocol: &OwnProtocol,
     cx: &mut Context<'_, OwnProtocol>,

@@ -28,7 +28,7 @@ pub(crate) fn retire_former_members(cx: &mut Context<'_, OwnProtocol>) {
     }
 }
 
-/// Tells clients the members. Nodes that have left may send them around in a circle, and the whole core may have left.
+/// Tells clients the members. Nodes that have left may send them around in a circle, and the whole healthy quorum may have left.
 pub(crate) fn direct_clients(cx: &mut Context<'_, OwnProtocol>) {
     let Some(leader) = cx.judge.sight.cluster.leader() else { return };
     let members = cx.judge.raft.node(leader).members;

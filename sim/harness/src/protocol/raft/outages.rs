@@ -30,7 +30,8 @@ pub(crate) struct Outage {
 }
 
 impl Outage {
-    /// Notes a fault that begins. It may be over before the next look. Of the orders, campaigns and handovers count as faults.
+    /// Notes a fault that begins. It may be over before the next look. Of the admin requests, campaigns and leadership transfers count
+    /// as faults.
     pub fn fault_began(&mut self, what: &What, nodes: &[u64]) {
         if !matches!(what, What::Snapshot(_) | What::Members(_) | What::Change { .. }) {
             self.quorum.retain(|node| !nodes.contains(&node.0));

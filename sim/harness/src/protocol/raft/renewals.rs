@@ -19,7 +19,7 @@ const ALARM: u8 = FIRST_ALARM;
 /// The time between two looks of the operator.
 const LOOK_EVERY_NS: u64 = 10_000_000;
 
-/// The time after which the operator repeats an order.
+/// The time after which the operator repeats an admin request.
 const TIMEOUT_NS: u64 = 500_000_000;
 
 /// The operator's present job. There is one at a time.

@@ -37,7 +37,7 @@ impl Reports<'_> {
         self.add(Fact::Appended(Entry { index, term }));
     }
 
-    /// The log has lost all entries behind this index.
+    /// The log has lost all entries after this index.
     pub fn truncated(&mut self, last_index: u64) {
         self.add(Fact::Truncated(last_index));
     }
@@ -62,7 +62,7 @@ impl Reports<'_> {
         self.add(Fact::SnapshotTaken(index));
     }
 
-    /// The log begins behind this entry. If it did not have the entry, it is empty now.
+    /// The log begins after this entry. If it did not have the entry, it is empty now.
     pub fn purged(&mut self, index: u64, term: u64) {
         self.add(Fact::Purged(Entry { index, term }));
     }

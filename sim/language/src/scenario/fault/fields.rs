@@ -36,7 +36,7 @@ pub trait Fields {
     /// Ways to join, of which one is drawn.
     fn ways(&mut self, name: &'static str, ways: &mut Vec<Join>) {}
 
-    /// An operator's order within this fault.
+    /// An operator's request within this fault.
     fn order(&mut self, _name: &'static str, order: &mut What)
     where
         Self: Sized,

@@ -1,4 +1,5 @@
-//! The second part of the table of faults: those that `Anything` never draws. Not here: the rules of a deployment ([`super::deployment`]).
+//! The second part of the table of faults: those that `Anything` never draws. Not here: the rules of a deployment
+//! ([`super::deployment`]).
 
 /// Makes the table from the given rows and these.
 macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
@@ -19,7 +20,7 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
         /// The time within which the machines start.
         #[serde(default, skip_serializing_if = "is_default")]
         stagger: Range<Nanos>,
-        /// The time at which the operator corrects settings that must found nothing, such as lists that differ.
+        /// The time at which the operator corrects settings that must bootstrap nothing, such as lists that differ.
         #[serde(default, skip_serializing_if = "is_default")]
         wrong_until: Range<Nanos>,
         /// The longest time until names lead to a new address.
@@ -43,7 +44,7 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
         /// `Builder::keep_running_when_removed`.
         #[serde(default, skip_serializing_if = "is_default")]
         keep_running: Range<bool>,
-        /// True if the log lies in a store of the service's own.
+        /// True if the log is stored in a store of the service's own.
         #[serde(default, skip_serializing_if = "is_default")]
         log_store: Range<bool>,
         /// The same for snapshots.
@@ -196,7 +197,7 @@ macro_rules! faults_with_life { ($($rows:tt)*) => { columns::faults! {
         }
     }
 
-    /// An operator takes a backup, stops all machines, and restores it on the target. More than one target is a slip.
+    /// An operator takes a backup, stops all machines, and restores it on the target. More than one target is an operator error.
     Restore(Target) = ["restore"] in Operator {
         Self::Restore(who) => {
             kind: "restore",

@@ -57,9 +57,9 @@ pub enum Family {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Quiet {
-    /// Only the clients that never write go on.
+    /// Only the clients that never write continue.
     NoWrites,
-    /// No client goes on.
+    /// No client continues.
     NoRequests,
 }
 
@@ -596,7 +596,7 @@ life::faults_with_life! {
         }
     }
 
-    /// An operator asks the leader to hand over to the node, once. If the node leads, any other member may take over.
+    /// An operator asks the leader to transfer leadership to the node, once. If the node leads, any other member may take over.
     HandOver(Target) = ["hand_over"] in Operator {
         Self::HandOver(to) => {
             kind: "hand_over",
@@ -682,11 +682,11 @@ life::faults_with_life! {
         }
     }
 
-    /// An operator gives an order to a certain node, once. Without this, each node that leads gets it.
+    /// An operator sends an admin request to a certain node, once. Without this, each node that leads gets it.
     Ask {
-        /// The node that gets the order.
+        /// The node that gets the admin request.
         who: Target,
-        /// The order: `HandOver`, `Members` or `Change`.
+        /// The admin request: `HandOver`, `Members` or `Change`.
         order: Box<What>,
     } = ["ask"] in Operator {
         Self::Ask { who, order } => {

@@ -36,7 +36,8 @@ pub enum Target {
     Each(Vec<Target>),
     /// A node that is up, and without which the healthy nodes still form a quorum; only with the triggers `At` and `Between`.
     Spare,
-    /// A node that the inner target matches, with this kind of message or this mark; only for the events `Sent`, `Received` and `Mark`.
+    /// A node that the inner target matches, with this kind of message or this mark; only for the events `Sent`, `Received` and
+    /// `Mark`.
     With(String, Box<Target>),
 }
 

@@ -13,7 +13,7 @@ use crate::tracer::words;
 /// The end of a lock that has none.
 const END: u64 = i64::MAX as u64;
 
-/// The locks of `flock` are apart from all others, so they have a place behind the end.
+/// The locks of `flock` are apart from all others, so they have a place after the end.
 const WHOLE_FILE: Range<u64> = END..END + 1;
 
 #[derive(Clone)]

@@ -33,7 +33,7 @@ const ROOT: usize = 0;
 
 const WAIT: Break = Break::Wait(Wait::Disk, NEVER);
 
-/// The thing behind a path.
+/// The file or folder that a path names.
 #[derive(Clone)]
 pub(super) enum Node {
     /// A file or a folder on the simulated disk.
@@ -72,7 +72,7 @@ struct Inode {
 /// The disk operations of one call.
 struct Turn {
     thread: usize,
-    /// The number of the operation under way, and those that follow it.
+    /// The number of the operation in flight, and those that follow it.
     number: u64,
     rest: VecDeque<DiskOp>,
     result: Option<Result<DiskReply, DiskError>>,

@@ -10,7 +10,7 @@ use nix::libc::*;
 use super::{Node, ROOT, Real};
 use crate::kernel::{Answer, Kernel, fail, require};
 
-/// The real files that each program may read: libraries, interpreters, time zones and certificates of authorities.
+/// The real files that each program may read: libraries, interpreters, time zones and certificates of CAs.
 const SYSTEM: [&str; 8] =
     ["/usr", "/lib", "/lib64", "/bin", "/nix/store", "/etc/ld.so.cache", "/etc/ssl/certs", "/etc/alternatives"];
 

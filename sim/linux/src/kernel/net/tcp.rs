@@ -18,7 +18,7 @@ const SEGMENT_BYTES: u64 = 32 << 10;
 
 const ACK_DELAY_NS: u64 = 40 * MS;
 
-/// The first pause before a repetition, and how often it doubles. Linux goes on to two minutes, which no run lasts.
+/// The first pause before a repetition, and how often it doubles. Linux proceeds to two minutes, which no run lasts.
 const REPEAT_NS: u64 = 200 * MS;
 const DOUBLINGS_MAX: u64 = 3;
 
@@ -61,7 +61,7 @@ pub(super) struct Tcp {
     window_end: u64,
     pub unread: BytesMut,
     received: u64,
-    /// Segments behind a gap.
+    /// Segments after a gap.
     early: BTreeMap<u64, Segment>,
     pub has_ended: bool,
     /// The end of the window in the last segment from here.

@@ -1,4 +1,4 @@
-//! Changes of the members (thesis, chapter 4): whoever decides before a change and whoever decides after it have somebody in common.
+//! Membership changes (thesis, chapter 4): whoever decides before a change and whoever decides after it have somebody in common.
 //!
 //! Three rules ensure that, and each one is judged by itself, because it takes rare faults until a broken one loses data:
 //!
@@ -43,7 +43,7 @@ struct Known {
     /// The members that the log names, with the indexes of their entries, as far as the judge has seen them. A step with several
     /// entries shows only the last ones.
     named: Vec<(u64, Option<Configuration>)>,
-    /// The last index behind which the log was cut in this step.
+    /// The last index after which the log was cut in this step.
     cut: Option<u64>,
 }
 

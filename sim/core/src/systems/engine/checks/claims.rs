@@ -5,8 +5,8 @@
 //!
 //! | refusal | can honest members cause it? |
 //! | --- | --- |
-//! | `WrongCluster`, `Absurd` | No. Nothing changes a message under way. |
-//! | `WrongReceiver`, `UnknownSender` | Only after a change of the members, if an earlier incarnation is meant. |
+//! | `WrongCluster`, `Absurd` | No. Nothing changes a message in flight. |
+//! | `WrongReceiver`, `UnknownSender` | Only after a membership change, if an earlier incarnation is meant. |
 //! | `Malformed` | No. A sender's own log and term give all numbers in a message. Two leaders in one term break election safety. |
 //! | `ContradictsCommitted` | No. Each leader has all entries that were committed before its term. |
 //! | `Unasked`, for a vote | No. A candidate's vote for itself is durable before it asks, so it remembers after a crash that it asked. Only an older copy of its folder does not. |
@@ -132,7 +132,7 @@ fn of_message(node: u64, message: &Message) -> Option<Claim> {
         Body::PreVote { .. } | Body::Forward { .. } => None,
         // The parts of a snapshot are judged together, when a log is replaced by it.
         Body::Snapshot { .. } | Body::SnapshotAck { .. } | Body::SnapshotRoom { .. } => None,
-        // The log's hash and the disk's checksums judge a payload that was mended.
+        // The log's hash and the disk's checksums judge a payload that was repaired.
         Body::RequestEntries { .. } | Body::Entries { .. } | Body::TakeOver {} => None,
         // The answers to the readers are judged.
         Body::RequestReadIndex { .. } | Body::ReadIndex { .. } => None,

@@ -1,6 +1,7 @@
 //! The rules of purges:
 //!
-//! * A node with a sound disk keeps `trailing_entries` beside its snapshot. Otherwise a follower needs a whole snapshot for a short gap.
+//! * A node with a sound disk keeps `trailing_entries` beside its snapshot. Otherwise a follower needs a whole snapshot for a short
+//!   gap.
 //! * A witness with a sound disk keeps the entries that a quorum's replicas may all lack. That is judged until the members change.
 //! * A node repeats a snapshot only after a disk error or a report of damage. The next command would end such a loop.
 //! * A node removes no segment that it is reading. Few disks let the removal overtake the read.
@@ -23,7 +24,7 @@ use crate::fault_model::checks::faulty_disk;
 use crate::plan::Plan;
 use crate::systems::engine::settings;
 
-/// Several reads or orders may each lead to the same snapshot.
+/// Several reads or admin requests may each lead to the same snapshot.
 const REPEATS_MAX: u32 = 8;
 
 /// The purges of all nodes.
@@ -42,7 +43,8 @@ pub struct Compaction {
     asked: BTreeSet<(u64, LogId)>,
     /// Nodes, and files that they are reading.
     reads: Vec<(u64, FileName)>,
-    /// For each replica, the last index that it has named as stored or committed. Empty without witnesses, and once the members have changed.
+    /// For each replica, the last index that it has named as stored or committed. Empty without witnesses, and once the members have
+    /// changed.
     stored: Vec<u64>,
     /// The replicas that must have an entry, so that every quorum has one of them.
     holders: usize,

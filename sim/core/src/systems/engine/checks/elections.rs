@@ -5,7 +5,7 @@
 //! | a node campaigns unasked | It has neither heard a leader nor voted for the shortest election timeout. |
 //! | a node raises its term, with pre-vote on | A majority has granted its pre-vote, or it was told to take over. |
 //! | a candidate campaigns again | Its requests for votes have left it. |
-//! | a node takes over | It has heard no later heartbeat round than that of the order. |
+//! | a node takes over | It has heard no later heartbeat round than that of the admin request. |
 //! | a candidate says that it was handed over to | It was told to take over in the term before. |
 //! | a node grants a pre-vote, or a vote that is not handed over | It has not restarted for the shortest election timeout. |
 //! | a leader reads by lease | It has told nobody to take over, and nobody leads a later term. |
@@ -47,7 +47,7 @@ struct Voter {
     must_ask: bool,
     /// The term and the round of the latest heartbeat, and of the last order to take over.
     rounds: [(u64, u64); 2],
-    /// True if the last request for its vote came after a handover.
+    /// True if the last request for its vote came after a leadership transfer.
     is_asked_by_successor: bool,
     has_given_up_lease: bool,
 }

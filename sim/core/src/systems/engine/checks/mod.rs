@@ -90,7 +90,7 @@ pub enum Fact<'a> {
     Halts,
     /// Its process has ended.
     Ended,
-    /// Its process goes on after a pause.
+    /// Its process continues after a pause.
     Resumed,
     /// It was paused, or its clock has jumped or stood still.
     LostTrack,

@@ -29,7 +29,7 @@ pub struct Obligations {
 #[derive(Clone, Copy, Debug, Default)]
 struct Debts {
     requests: u64,
-    /// Orders of operators among them, at most. Their answers wait for the next leader, for a snapshot, or for new members.
+    /// Admin requests among them, at most. Their answers wait for the next leader, for a snapshot, or for new members.
     patient: u64,
     disk_ops: u64,
     /// The time since which the disk has made no progress, while the log has entries to write.
@@ -83,8 +83,8 @@ impl Obligations {
         self.nodes.get_mut(usize::try_from(node.checked_sub(1)?).ok()?)
     }
 
-    /// Nodes with unanswered requests, and the number of these requests. `may_wait` is the number of a node's orders that
-    /// wait for members which are lost for ever.
+    /// Nodes with unanswered requests, and the number of these requests. `may_wait` is the number of a node's admin requests that wait
+    /// for members which are lost for ever.
     pub fn owed(&self, may_wait: impl Fn(u64) -> u64) -> impl Iterator<Item = (u64, u64)> {
         let owes = move |(node, debts): (u64, &Debts)| (node, debts.requests - debts.patient.min(may_wait(node)));
         (1..).zip(&self.nodes).map(owes).filter(|(_, owed)| *owed > 0)
@@ -164,7 +164,7 @@ impl Obligations {
     }
 }
 
-/// True if only a patient order has this answer.
+/// True if only a patient admin request has this answer.
 const fn answers_patient(reply: &Reply) -> bool {
     use Reply::{Changed, HandedOver, NotChanged, NotHandedOver, NothingNew, SnapshotTaken};
     matches!(

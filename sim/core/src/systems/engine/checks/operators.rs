@@ -1,10 +1,10 @@
-//! The orders of operators that nodes have taken, and what is due to their answers.
+//! The admin requests that nodes have taken, and what is due to their answers.
 //!
-//! A snapshot covers everything that its node had applied when it was asked for. A handover ends within the time that it was given,
-//! and never at a witness. The leader's log stands still from its order to take over on, for an election timeout at most. It leads no
-//! more once it has reported success. Orders cannot be told apart, so each answer counts for the order that it fits best. The checks read events, so they find nothing in an arena
-//! that does not report requests.
-//! Not here: orders that are never answered ([`super::obligations`]).
+//! A snapshot covers everything that its node had applied when it was asked for. A leadership transfer ends within the time that it
+//! was given, and never at a witness. The leader's log stands still from its order to take over on, for an election timeout at most.
+//! It leads no more once it has reported success. Admin requests cannot be told apart, so each answer counts for the admin request
+//! that it fits best. The checks read events, so they find nothing in an arena that does not report requests.
+//! Not here: admin requests that are never answered ([`super::obligations`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,7 @@ use super::{At, Check, Fact, Known, OPERATORS};
 use crate::plan::Plan;
 use crate::systems::engine::settings;
 
-/// The open orders of all nodes. There are only a few at a time.
+/// The open admin requests of all nodes. There are only a few at a time.
 #[derive(Clone, Debug)]
 pub struct Operators {
     /// Nodes, and the last entry that each had applied when it was asked for a snapshot.
@@ -83,7 +83,7 @@ impl Operators {
         node > self.replicas
     }
 
-    /// Records an order. `applied` is the last entry that the node has applied.
+    /// Records an admin request. `applied` is the last entry that the node has applied.
     fn took(&mut self, at_ns: u64, node: u64, request: &Request, applied: u64) {
         match request {
             Request::Snapshot => self.snapshots.push((node, applied)),
@@ -102,13 +102,13 @@ impl Operators {
         *until_ns = if is_read { u64::MAX } else { at_ns.max(*until_ns) };
     }
 
-    /// Judges the time of a refusal. An order that was begun may still take effect.
+    /// Judges the time of a refusal. An admin request that was begun may still take effect.
     fn refused_late(&self, at_ns: u64, node: u64, reply: &Reply) -> Option<Box<Violation>> {
         let is_late = matches!(reply, Reply::Refused(Refused::NotLeader { .. })) && *self.refuses_until_ns.get(&node)? < at_ns;
         if is_late { super::broken(Property::ExactlyOnce, node, "refuses an admin request that it has begun") } else { None }
     }
 
-    /// Judges an answer to an order.
+    /// Judges an answer to an admin request.
     fn answered(&mut self, node: u64, reply: &Reply) -> Option<Box<Violation>> {
         let of_node = |orders: &[(u64, u64)], most: u64| {
             let fitting = orders.iter().enumerate().filter(|(_, (of, due))| *of == node && *due <= most);
@@ -203,7 +203,7 @@ impl Operators {
         self.transferring.remove(&node);
     }
 
-    /// Removes the orders of a process that ended.
+    /// Removes the admin requests of a process that ended.
     fn ended(&mut self, node: u64) {
         self.snapshots.retain(|(of, _)| *of != node);
         self.lost_track(node);
@@ -211,7 +211,7 @@ impl Operators {
     }
 }
 
-/// Judges an entry of a node that has an order to hand over. Only a leader that was removed may go on with that change.
+/// Judges an entry of a node that has an admin request to hand over. Only a leader that was removed may continue with that change.
 #[cold]
 fn appended_in_transfer(node: u64, known: &Known<'_>) -> Option<Box<Violation>> {
     known.sight.cluster.get(node).filter(|view| view.role == RoleKind::Leader)?;

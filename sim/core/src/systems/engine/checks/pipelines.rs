@@ -1,4 +1,4 @@
-//! The pipelines of leaders: the appends under way to one follower keep to `inflight_appends_max` and `inflight_bytes_max`.
+//! The pipelines of leaders: the appends in flight to one follower keep to `inflight_appends_max` and `inflight_bytes_max`.
 //!
 //! The judge counts what leaves and what is acknowledged. It begins when a follower has answered the first append of a
 //! replication session, because from then on entries stream out. Within a session, no entry is sent twice: only a rejection shows

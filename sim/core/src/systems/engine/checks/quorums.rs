@@ -10,8 +10,9 @@
 //! | a leader gives a follower a read index | answered a round that began after the question |
 //! | a leader reads by lease | answered a round that began within the shortest election timeout |
 //!
-//! A lease also needs a commit in its term. A new voter must have been heard within an election timeout, and have acknowledged
-//! all that was committed before that time. A witness stays one, and leads only for some election timeouts. Between a change and the next look at a node, nothing is judged.
+//! A lease also needs a commit in its term. A new voter must have been heard within an election timeout, and have acknowledged all
+//! that was committed before that time. A witness stays one, and leads only for some election timeouts. Between a change and the next
+//! look at a node, nothing is judged.
 //! Not here: commits, which the checkers compare with the disks; the times of elections ([`super::elections`]).
 
 use std::collections::VecDeque;
@@ -33,7 +34,7 @@ pub struct Quorums {
     nodes: Vec<Count>,
     /// The longest lease; 0 if nobody reads by lease.
     lease_ns: u64,
-    /// The longest time for which a leader may go on without a quorum.
+    /// The longest time for which a leader may continue without a quorum.
     alone_ns: u64,
     /// The time after which a leader knows that a follower is silent.
     timeout_ns: u64,
@@ -60,7 +61,7 @@ struct Count {
     recent: VecDeque<(u64, u64)>,
     /// The last time at which the role or the members changed, or the clock could not be followed.
     since_ns: u64,
-    /// The same without changes of the members.
+    /// The same without membership changes.
     listens_since_ns: u64,
     peers: Vec<Peer>,
     /// The nodes that the leader's last change must not have made voters.

@@ -1,7 +1,7 @@
-//! Changes of the members as operators order them, and the members that leaders then report.
+//! Membership changes as operators request them, and the members that leaders then report.
 //!
-//! The rules are stated here a second time, without [`Change::apply_to`]. Orders cannot be told apart, so an answer must fit one
-//! of those that its node has taken. Not here: the steps from the old members to the new ones ([`super::changes`]).
+//! The rules are stated here a second time, without [`Change::apply_to`]. Admin requests cannot be told apart, so an answer must fit
+//! one of those that its node has taken. Not here: the steps from the old members to the new ones ([`super::changes`]).
 
 use squall_checkers::violation::{Property, Violation};
 use squall_raft::membership::{Change, ChangeError, Configuration};
@@ -19,7 +19,7 @@ struct RequestedChange {
     node: u64,
     at_ns: u64,
     change: Change,
-    /// The members that the node knew when the order came.
+    /// The members that the node knew when the admin request came.
     before: Configuration,
 }
 
@@ -49,7 +49,7 @@ impl Check<Fact<'_>, Known<'_>> for RequestedChanges {
 }
 
 impl RequestedChanges {
-    /// Records an order.
+    /// Records an admin request.
     fn took(&mut self, at_ns: u64, node: u64, change: &Change, before: &Configuration) {
         self.0.push(RequestedChange { node, at_ns, change: change.clone(), before: before.clone() });
     }
@@ -61,7 +61,8 @@ impl RequestedChanges {
         if *why == ChangeError::Replaced {
             return None; // It belongs to an earlier order.
         }
-        // An earlier order that has waited for voters may fail in this instant, too. The new one may then still be carried out.
+        // An earlier admin request that has waited for voters may fail in this instant, too. The new one may then still be carried
+        // out.
         let may_be_late = matches!(why, ChangeError::Silent(_)) && self.0[..at].iter().any(|order| order.node == node);
         let order = if may_be_late { self.0[at].clone() } else { self.0.remove(at) };
         if order.may_fail(why) {
@@ -83,14 +84,14 @@ impl RequestedChanges {
         None
     }
 
-    /// Removes the orders of a process that ended.
+    /// Removes the admin requests of a process that ended.
     fn ended(&mut self, node: u64) {
         self.0.retain(|order| order.node != node);
     }
 }
 
 impl RequestedChange {
-    /// Returns whether a reason can be true of the order. Reasons that depend on other nodes always can.
+    /// Returns whether a reason can be true of the admin request. Reasons that depend on other nodes always can.
     fn may_fail(&self, why: &ChangeError) -> bool {
         let Self { change, before, .. } = self;
         let named = || [&change.voters, &change.witnesses, &change.learners, &change.gone].into_iter().flatten();
@@ -115,7 +116,7 @@ impl RequestedChange {
         }
     }
 
-    /// Returns whether the order is valid, and has this result.
+    /// Returns whether the admin request is valid, and has this result.
     fn leads_to(&self, after: &Configuration) -> bool {
         let Self { change, before, .. } = self;
         let has_roles = |one: &Configuration| {
@@ -128,7 +129,7 @@ impl RequestedChange {
             && nodes.all(|node| self.has_role(node, after) && (!after.contains(node) || self.has_details(node, after)))
     }
 
-    /// A named node has the role that the order gives it. Any other one keeps its role.
+    /// A named node has the role that the admin request gives it. Any other one keeps its role.
     fn has_role(&self, node: NodeId, after: &Configuration) -> bool {
         let Self { change, before, .. } = self;
         let role = |members: &Configuration| (members.contains(node), members.is_voter(node));
@@ -142,7 +143,7 @@ impl RequestedChange {
         role(after) == named.next().unwrap_or(role(before)) && named.next().is_none()
     }
 
-    /// A member keeps its address and incarnation unless the order changes them. No incarnation is given twice.
+    /// A member keeps its address and incarnation unless the admin request changes them. No incarnation is given twice.
     fn has_details(&self, node: NodeId, after: &Configuration) -> bool {
         let Self { change, before, .. } = self;
         let named = change.addresses.iter().find(|(named, _)| *named == node).map(|(_, address)| address.as_str());

@@ -26,7 +26,7 @@ struct SnapshotTransfer {
     heartbeats: u32,
 }
 
-/// Shipments by leader and follower.
+/// Snapshot transfers by leader and follower.
 #[derive(Clone, Debug, Default)]
 pub struct SnapshotTransfers(BTreeMap<(u64, u64), SnapshotTransfer>);
 

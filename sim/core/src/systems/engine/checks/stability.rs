@@ -10,7 +10,7 @@
 //! | a node grants a pre-vote or a vote, or adopts a candidate's term | It has heard no leader, of whatever term, for the shortest election timeout. A leader has not heard its quorum for so long. |
 //! | a node campaigns because an operator says so | It has neither heard its leader nor restarted for the shortest election timeout. |
 //! | a leader is silent | Never. It sends heartbeats at least once in each interval. |
-//! | a leader goes on without a vote | Its removal is not committed yet. |
+//! | a leader continues without a vote | Its removal is not committed yet. |
 //!
 //! All times are true time. A clock may be a fifth too fast or too slow, so spans are shortened or lengthened by a quarter.
 //! After a pause or a jump of its clock, a node is judged by what happens from then on. Not here: progress of the cluster

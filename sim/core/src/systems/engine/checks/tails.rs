@@ -1,6 +1,6 @@
 //! A follower reports as equal to its leader's log only what that leader's messages have shown to be so.
 //!
-//! A larger number does harm only if a stale entry lies there, and a heartbeat comes before the append that replaces it.
+//! A larger number does harm only if a stale entry is there, and a heartbeat comes before the append that replaces it.
 //! Not here: whether the logs are equal (`claims`).
 
 use squall_checkers::violation::{Property, Violation};

@@ -1,6 +1,6 @@
 //! A drill of a whole node: it starts on a copy of its disk and catches up with a scripted leader, while one thing goes wrong.
 //!
-//! 1. A leader sends a change of the members and one part of a snapshot. It finishes neither.
+//! 1. A leader sends a membership change and one part of a snapshot. It finishes neither.
 //! 2. The next leader replaces the tail of the log, by entries or by its snapshot.
 //! 3. The node takes a snapshot on order, loses power, and starts again.
 //! 4. Its state must equal that of a node which got only the entries.
@@ -50,7 +50,7 @@ struct Script {
     detour: (LogId, Entries),
     /// The last entry of the log that stays.
     kept: LogId,
-    /// The entries behind it.
+    /// The entries after it.
     entries: Entries,
     /// The last of them.
     last: LogId,
@@ -197,7 +197,8 @@ impl Script {
         Ok(has_all && has_snapshot == self.snapshot.is_some())
     }
 
-    /// Sends the parts that the node asks for. Its disk may stall at first. Returns whether the leader has kept to its snapshot until the end.
+    /// Sends the parts that the node asks for. Its disk may stall at first. Returns whether the leader has kept to its snapshot until
+    /// the end.
     fn transfer<M: StateMachine>(&self, node: &mut LoneNode<'_, M>) -> Result<bool, String> {
         let Some((file, given_up_at)) = &self.snapshot else { return Ok(false) };
         let (last, file_bytes, mut offset, mut session) = (self.last, file.len() as u64, 0, 0);

@@ -1,7 +1,7 @@
 //! A drill of a node's defences: a copy of its core gets messages that no honest member sends, and must refuse each.
 //!
-//! Honest runs never need these defences, so a broken one would go unnoticed. The copy has whatever state the run has reached:
-//! a purged log, a change of the members, a snapshot under way. Not here: refusals of honest messages (`judge::claims`).
+//! Honest runs never need these defences, so a broken one would go unnoticed. The copy has whatever state the run has reached: a
+//! purged log, a membership change, a snapshot in flight. Not here: refusals of honest messages (`judge::claims`).
 
 use bytes::Bytes;
 use squall_raft::core::role::Role;

@@ -16,7 +16,7 @@ use crate::disk::Disk;
 /// Each entry takes a sector, so a segment holds about six.
 const SEGMENT_BYTES: u64 = 4_096;
 
-/// The entries behind the last snapshot before the disk is full, and the entries afterwards.
+/// The entries after the last snapshot before the disk is full, and the entries afterwards.
 const ENTRIES: u64 = 24;
 
 /// The most starts after the first one.
@@ -44,7 +44,7 @@ pub(super) fn judge<M: StateMachine>(
     node.settle()
 }
 
-/// Sends one more entry, and again after each start. Returns as soon as it is durable, while a snapshot may still be under way.
+/// Sends one more entry, and again after each start. Returns as soon as it is durable, while a snapshot may still be in flight.
 fn append<M: StateMachine>(node: &mut LoneNode<'_, M>, config: &Config, last: &mut LogId) -> Result<(), String> {
     let (prev, commit) = (*last, last.index.next());
     last.index = commit;

@@ -1,6 +1,7 @@
 //! A whole node on a copy of a disk, without a cluster and without time. Its disk and its state machine work in a drawn order.
 //!
-//! One operation may meet a mishap. The node then starts again, if it must. Not here: the messages that it gets ([`super::catch_ups`]).
+//! One operation may meet a mishap. The node then starts again, if it must. Not here: the messages that it gets
+//! ([`super::catch_ups`]).
 
 use std::mem::{Discriminant, discriminant};
 

@@ -58,7 +58,7 @@ fn draw(disk: &mut DiskCopy, below: impl Fn(u64, usize) -> usize) -> (String, Ve
     let sectors = written_sectors(&content);
     let among = if below(7, 2) == 0 { sectors } else { sectors.min(LAST_SECTORS) };
     let [sector, other] = [sectors - 1 - below(1, among), below(2, sectors)].map(|sector| sector * SECTOR_BYTES);
-    // Headers lie at the beginning of sectors.
+    // Headers are at the beginning of sectors.
     let byte = sector + below(3, SECTOR_BYTES >> below(4, 4));
     let write = |offset: usize, bytes: &[u8]| {
         vec![DiskOp::WriteSync { file: file.clone(), offset: offset as u64, bytes: Bytes::copy_from_slice(bytes) }]
@@ -82,8 +82,8 @@ fn draw(disk: &mut DiskCopy, below: impl Fn(u64, usize) -> usize) -> (String, Ve
     }
 }
 
-/// Damages the end of the log so that its last frame looks torn, and puts a torn write behind it. Only that write shows that the
-/// frame was synced, and a start is about to erase it.
+/// Damages the end of the log so that its last frame looks torn, and puts a torn write after it. Only that write shows that the frame
+/// was synced, and a start is about to erase it.
 pub(super) fn rot_before_torn_write(disk: &mut DiskCopy) -> Result<(), String> {
     let Some((_, file)) = segments(disk).pop() else { return Ok(()) };
     let content = disk.read(&file);

@@ -8,9 +8,10 @@
 //!        +-> that node's disk is full for ever: it makes room, and goes on
 //! ```
 //!
-//! Copies of running nodes' disks lose power, too (`outages`). In every run, copies of their cores hear `forgeries` and hold `rehearsals`.
-//! The nodes notice nothing of it, and it is no part of the trace. Two tests use the same tools: `idle` and `stores`.
-//! Not here: faults of running nodes ([`crate::run::faults`]). Read next: `copy`, `repair`, `mishaps`, `revival`, `catch_ups`, `full_disks`, `outages`.
+//! Copies of running nodes' disks lose power, too (`outages`). In every run, copies of their cores hear `forgeries` and hold
+//! `rehearsals`. The nodes notice nothing of it, and it is no part of the trace. Two tests use the same tools: `idle` and `stores`.
+//! Not here: faults of running nodes ([`crate::run::faults`]). Read next: `copy`, `repair`, `mishaps`, `revival`, `catch_ups`,
+//! `full_disks`, `outages`.
 
 mod catch_ups;
 mod copy;

@@ -4,7 +4,7 @@
 //! a drill picks rare steps, and tears every unsynced write. In some trials the process is killed first, and the power fails
 //! during the next starts.
 //!
-//! The log has one change under way. So each trial must end with one of two logs: the one with all unsynced changes, or the one with
+//! The log has one change in flight. So each trial must end with one of two logs: the one with all unsynced changes, or the one with
 //! none. Not here: whether a node acknowledges too early (`systems::engine::judge::shadow`).
 
 use std::collections::BTreeMap;

@@ -12,7 +12,7 @@ use crate::run::sight::marks::Marks;
 use crate::run::sight::{Sight, position};
 use crate::scenario::Mark;
 
-/// The records behind these marks.
+/// The records after these marks.
 #[derive(Clone, Debug)]
 pub struct EngineMarks {
     /// For each sender and each receiver: the term of the last entries that were sent, and their highest index.

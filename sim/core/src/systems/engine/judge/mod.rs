@@ -206,8 +206,8 @@ impl Judge {
         (now_ns / 1_000_000 + 1).saturating_mul(rate_ppm.into()).saturating_add(jumps_ns)
     }
 
-    /// Notes that a slip gives a node an earlier folder. From now on the node is held to the promises of that one. All that the
-    /// cluster has committed still counts.
+    /// Notes that an operator error gives a node an earlier folder. From now on the node is held to the promises of that one. All that
+    /// the cluster has committed still counts.
     pub(super) fn went_back(&mut self, at: At, mut shadow: ShadowLog, disk: &Disk, is_impostor: bool) {
         self.forget_promises(at, true);
         self.raft.checks.raft.excuse_last_ack(at.node);

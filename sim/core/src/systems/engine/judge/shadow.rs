@@ -29,8 +29,8 @@ pub struct ShadowLog {
     /// The term and the prefix hash of each promised entry, purged or not. Payloads are not kept. Entries that only a
     /// snapshot covers are [`UNKNOWN`].
     log: SharedVec<(u64, u64)>,
-    /// The log as it was before it is read again. A node that mends a segment does without the payloads of purged entries, and
-    /// they are known from here.
+    /// The log as it was before it is read again. A node that repairs a segment does without the payloads of purged entries, and they
+    /// are known from here.
     earlier: SharedVec<(u64, u64)>,
     /// The index of the last purged entry.
     pub head: u64,
@@ -121,7 +121,7 @@ impl ShadowLog {
         }
     }
 
-    /// Reads all promised segments behind one, in their order, as long as each one continues the previous one.
+    /// Reads all promised segments after one, in their order, as long as each one continues the previous one.
     fn proceed(&mut self, unique: u64, disk: &Disk, report: &mut impl FnMut(Seen)) {
         let segments = disk.promised_files().filter_map(|(file, content)| Some((SegmentId::parse(file)?, file, content)));
         let mut later: Vec<_> = segments.filter(|(segment, ..)| segment.unique > unique).collect();
@@ -298,7 +298,7 @@ impl ShadowLog {
     }
 }
 
-/// The oldest promised segment that the node has not removed. A failed sync may forget a removal, and later ones leave a gap behind
+/// The oldest promised segment that the node has not removed. A failed sync may forget a removal, and later ones leave a gap after
 /// that segment. A start passes over such a leftover.
 fn first_segment(disk: &Disk) -> Option<SegmentId> {
     let segments = disk.promised_files().filter_map(|(file, _)| Some((SegmentId::parse(file)?, file)));

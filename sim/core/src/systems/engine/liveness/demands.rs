@@ -247,7 +247,7 @@ fn first_release<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> bool {
 pub(crate) fn is_left_behind<S: Subject>(cx: &Context<'_, S>, node: NodeId) -> bool {
     let went_back = |node: &NodeId| cx.judge.nodes.runs_first_release(node.0) && cx.judge.nodes.boot(node.0) > 1;
     let purged = |other| cx.with_process(other, |process| Some(process.core()?.log().head().index.0)).flatten();
-    // Entries behind its commit index may belong to a leader that has failed.
+    // Entries after its commit index may belong to a leader that has failed.
     let committed = || cx.with_process(node, |process| Some(process.core()?.commit_index().0)).flatten();
     let is_ahead = |other: NodeId| other != node && purged(other).is_some_and(|head| head > committed().unwrap_or(0));
     let leader = || cx.with_process(node, |process| process.core()?.leader()).flatten();

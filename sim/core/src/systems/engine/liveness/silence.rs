@@ -22,7 +22,7 @@ use crate::run::subject::Subject;
 use crate::systems::engine::hooks::EngineHooks;
 use crate::systems::engine::judge::Judge;
 
-/// More than a client may have under way at a time.
+/// More than a client may have in flight at a time.
 const LAST_REQUESTS: u64 = 24;
 
 /// The last part of a healthy run.
@@ -43,7 +43,7 @@ impl<S: Subject> EngineHooks<S> {
         self.copy_databases(cx);
         match (&mut self.silence, leader) {
             (Some(Silence { asked: true, .. }), _) => {
-                // A slow disk may still have the last entries under way.
+                // A slow disk may still have the last entries in flight.
                 if !is_overdue && audited(cx, true).is_some() {
                     return false;
                 }

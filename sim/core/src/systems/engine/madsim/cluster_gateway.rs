@@ -1,6 +1,6 @@
 //! Lets clients of a run use the driver's client of the whole cluster ([`ClusterClient`]).
 //!
-//! They share one such client, so that it has several commands under way. Not here: clients that find the leader by themselves
+//! They share one such client, so that it has several commands in flight. Not here: clients that find the leader by themselves
 //! ([`super::gateway`]), and the clients' operations ([`crate::run::clients`]).
 
 use std::sync::Arc;

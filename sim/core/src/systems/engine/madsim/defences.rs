@@ -1,5 +1,5 @@
-//! A test behind a healthy run: one server stays, and meets connections that break the protocol. Then it
-//! pauses: briefly, which its client must not notice, and for long, which it must.
+//! A test after a healthy run: one server stays, and meets connections that break the protocol. Then it pauses: briefly, which its
+//! client must not notice, and for long, which it must.
 //!
 //! Not here: the connections ([`super::visitors`]).
 

@@ -63,7 +63,7 @@ impl DiskOps {
         }
     }
 
-    /// Returns whether the disk has an operation under way.
+    /// Returns whether the disk has an operation in flight.
     pub(super) fn has_begun(&self) -> bool {
         !self.begun.is_empty()
     }

@@ -62,7 +62,7 @@ struct Counts {
     /// Those whose tasks have not run yet.
     unsent: AtomicU64,
     unanswered: AtomicU64,
-    /// Orders of operators without an answer.
+    /// Admin requests without an answer.
     admin_requests: AtomicU64,
     lost: AtomicU64,
     not_ready: AtomicU64,
@@ -84,12 +84,12 @@ impl Gateway {
         Self { node, machine, connection, shared, clients, counts: Arc::default() }
     }
 
-    /// The number of requests that have neither an answer nor lost their connection. Orders of operators do not count.
+    /// The number of requests that have neither an answer nor lost their connection. Admin requests do not count.
     pub(super) fn unanswered(&self) -> u64 {
         self.counts.unanswered.load(Relaxed)
     }
 
-    /// The same for orders of operators, which may wait for other members.
+    /// The same for admin requests, which may wait for other members.
     pub(super) fn unanswered_requests(&self) -> u64 {
         self.counts.admin_requests.load(Relaxed)
     }

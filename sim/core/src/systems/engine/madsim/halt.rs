@@ -1,7 +1,7 @@
-//! A test behind a healthy run: the leader's disk fails, and its server stays up.
+//! A test after a healthy run: the leader's disk fails, and its server stays up.
 //!
-//! During a run, a halted server is killed at once. A program that embeds the engine may well go on, so its server must say that
-//! it has halted, and its clients must find the next leader.
+//! During a run, a halted server is killed at once. A program that embeds the engine may well continue, so its server must say that it
+//! has halted, and its clients must find the next leader.
 //! Not here: the reasons for a halt (`run::sight::disks`).
 
 use std::time::Duration;

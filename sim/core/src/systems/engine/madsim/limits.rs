@@ -10,7 +10,7 @@ use crate::scenario::check::PEER_MESSAGES_MAX;
 /// The time after which a node closes the connection of clients that are silent.
 pub(super) const SESSION_IDLE_NS: u64 = 1_000_000_000;
 
-/// The most requests that a client's connection has under way. Runs reach it.
+/// The most requests that a client's connection has in flight. Runs reach it.
 const SESSION_REQUESTS_MAX: usize = 8;
 
 /// The longest duration of each step of a shutdown.

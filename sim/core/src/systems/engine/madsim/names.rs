@@ -9,7 +9,8 @@ use super::shared::lock;
 use super::{Host, Madsim, env};
 
 impl<M: StateMachine + Send + 'static> Madsim<M> {
-    /// Resets all connections of a cluster at rest. Servers must then first dial the addresses in their logs, or else in their settings.
+    /// Resets all connections of a cluster at rest. Servers must then first dial the addresses in their logs, or else in their
+    /// settings.
     pub(super) fn audit_names(&self) -> Option<Box<Violation>> {
         for one in 0..self.hosts.len() {
             self.shared.machine(one).dialled.clear();

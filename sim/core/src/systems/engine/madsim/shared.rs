@@ -71,7 +71,7 @@ pub(super) struct Machine {
     /// True if a node has taken a request that its client had withdrawn.
     #[cfg(test)]
     pub(super) took_withdrawn: bool,
-    /// True while the state machine works beside its node.
+    /// True while the state machine works in the background.
     pub(super) applies: bool,
     /// True if its streams take only parts of some writes, and its listener fails now and then.
     pub(super) has_flaky_sockets: bool,

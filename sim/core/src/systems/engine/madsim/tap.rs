@@ -15,7 +15,7 @@ use super::journal::Entry;
 use super::shared::{Shared, lock};
 use super::{audit, wire};
 
-/// A copy of a node right behind its last light snapshot, until the run takes it.
+/// A copy of a node right after its last light snapshot, until the run takes it.
 pub(super) type Persisted<M> = Arc<Mutex<Option<Node<M>>>>;
 
 /// Observes one boot of a node.

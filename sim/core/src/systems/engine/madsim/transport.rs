@@ -1,6 +1,7 @@
 //! Checks the guarantees of a stream transport: each message arrives at most once, unchanged, and in order within its lane.
 //!
-//! A bulk message never overtakes a control message. Messages may be lost when a connection breaks or a queue is full. No other deviation is allowed.
+//! A bulk message never overtakes a control message. Messages may be lost when a connection breaks or a queue is full. No other
+//! deviation is allowed.
 //!
 //! Not here: the engine's reaction to a violation. The engine tolerates worse networks.
 

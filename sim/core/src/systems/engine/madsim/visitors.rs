@@ -27,7 +27,7 @@ pub(super) struct Visitor {
     pub who: &'static str,
     /// The bytes that it sends at once.
     pub says: Vec<u8>,
-    /// True if it goes on with pings.
+    /// True if it continues with pings.
     pub pings: bool,
     /// True if it takes nothing but the server's handshake.
     pub is_deaf: bool,
@@ -48,7 +48,7 @@ impl Visitor {
         Self { who, says, pings: false, is_deaf: false, behind: 0, is_greeted: false, stays_ns: (0, 0), counter }
     }
 
-    /// A visitor that goes on with pings, and takes nothing. The server waits until a short write is overdue.
+    /// A visitor that continues with pings, and takes nothing. The server waits until a short write is overdue.
     fn deaf(who: &'static str, says: Vec<u8>, limits: &Limits) -> Self {
         let stays_ns = (limits.write_ns, limits.write_deadline_ns(limits.write_bytes + (1 << 10)));
         Self { pings: true, is_deaf: true, stays_ns, counter: |stats| stats.write_timeouts, ..Self::malformed(who, says) }

@@ -1,4 +1,4 @@
-//! Gives the orders of operators to nodes, and finds out from the answers which of them took effect.
+//! Gives the admin requests to nodes, and finds out from the answers which of them took effect.
 //!
 //! An answer does not name its order. A refusal comes at once, so it counts for the node's newest order of its kind. Any other
 //! answer counts for the oldest one. Not here: the content of changes ([`super::members`]), and whether an answer is right
@@ -17,7 +17,7 @@ use crate::run::subject::Subject;
 use crate::scenario::Mark;
 use crate::systems::engine::hooks::EngineHooks;
 
-/// The orders that have no answer yet, the oldest one first.
+/// The admin requests that have no answer yet, the oldest one first.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OpenRequests(Vec<OpenRequest>);
 
@@ -27,7 +27,7 @@ struct OpenRequest {
     fault: u32,
     node: u64,
     request: Request,
-    /// True if the network may be the reason for a missing answer. Otherwise the node was working on the order.
+    /// True if the network may be the reason for a missing answer. Otherwise the node was working on the admin request.
     may_be_lost: bool,
 }
 
@@ -46,7 +46,7 @@ impl OpenRequests {
     }
 }
 
-/// True if an order can have this answer.
+/// True if an admin request can have this answer.
 const fn answers(reply: &Reply, order: &Request) -> bool {
     match reply {
         Reply::Campaigning | Reply::Refused(Refused::MayNotCampaign) => matches!(order, Request::Campaign),
@@ -61,7 +61,7 @@ const fn answers(reply: &Reply, order: &Request) -> bool {
     }
 }
 
-/// True if the node has done nothing for an order. One that it began and gave up has had an effect.
+/// True if the node has done nothing for an admin request. One that it began and gave up has had an effect.
 const fn is_refusal(reply: &Reply) -> bool {
     match reply {
         Reply::NotHandedOver(why) => !matches!(why, HandoverError::TooLate(_)),
@@ -71,7 +71,7 @@ const fn is_refusal(reply: &Reply) -> bool {
 }
 
 impl<S: Subject> EngineHooks<S> {
-    /// Gives an order to a node, or to each one that leads.
+    /// Sends an admin request to a node, or to each one that leads.
     pub(crate) fn order(&mut self, cx: &mut Context<'_, S>, fault: u32, to: Option<u64>, order: &Order) {
         for node in to.map_or_else(|| leaders(cx), |to| vec![NodeId(to)]) {
             let Some(request) = self.request_for(cx, node, order) else { continue };
@@ -83,7 +83,7 @@ impl<S: Subject> EngineHooks<S> {
         }
     }
 
-    /// The request for an order to a node. `None` if the operator thinks better of it.
+    /// The request for an admin request to a node. `None` if the operator thinks better of it.
     fn request_for(&self, cx: &Context<'_, S>, node: NodeId, order: &Order) -> Option<Request> {
         Some(match order {
             Order::Campaign => Request::Campaign,
@@ -109,7 +109,7 @@ impl<S: Subject> EngineHooks<S> {
         }
     }
 
-    /// Counts the orders on which a node was still working when its process or the run ended.
+    /// Counts the admin requests on which a node was still working when its process or the run ended.
     pub(crate) fn settle_admin_requests(&mut self, cx: &mut Context<'_, S>) {
         for order in self.open_requests.0.drain(..).filter(|order| !order.may_be_lost) {
             cx.tried(order.fault, true);

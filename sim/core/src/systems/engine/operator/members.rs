@@ -1,6 +1,6 @@
 //! The members as each node knows them, and the operators who change them and their leaders.
 //!
-//! Not here: the core that must make progress ([`crate::run::clique`]).
+//! Not here: the healthy quorum that must make progress ([`crate::run::clique`]).
 
 use squall_raft::core::role::Role;
 use squall_raft::membership::{Change, Configuration};
@@ -22,7 +22,7 @@ use crate::systems::engine::settings;
 /// More than the first record of a snapshot takes.
 const HEADER_BYTES: usize = 4 << 10;
 
-/// A careless operator orders one of so many changes without a look at the disks.
+/// A careless operator requests one of so many changes without a look at the disks.
 const CARELESS_ONE_IN: u64 = 8;
 
 impl<S: Subject> EngineHooks<S> {
@@ -82,11 +82,12 @@ impl<S: Subject> EngineHooks<S> {
         if witnesses.clone().next().is_none() {
             return Some(change);
         }
-        // The leader refuses it while the witness is a member, so the order has that condition.
+        // The leader refuses it while the witness is a member, so the admin request has that condition.
         witnesses.all(|witness| members.contains(*witness)).then(|| change.clone().only_if(members))
     }
 
-    /// The number of orders that a healed node need not answer. A change waits for its voters, and those outside the core may never come.
+    /// The number of admin requests that a healed node need not answer. A change waits for its voters, and those outside the healthy
+    /// quorum may never come.
     pub(crate) fn orders_that_may_wait(&self, cx: &Context<'_, S>, node: NodeId) -> u64 {
         let waits = |process: &Node<S::Machine>| match process.core()?.role() {
             Role::Leader(leader) => {
@@ -138,7 +139,7 @@ impl<S: Subject> EngineHooks<S> {
             0 => change.learner(node).without(node),
             1 => change.at(node, "no port"),
             2 => change.renewed(leader),
-            // A member stays of its kind. The order would be valid after a removal of the witness, so it has a condition.
+            // A member stays of its kind. The admin request would be valid after a removal of the witness, so it has a condition.
             3 if is_witness(cx.plan, node) && self.members_of(cx, leader).contains(node) => {
                 change.learner(node).only_if(self.members_of(cx, leader))
             }

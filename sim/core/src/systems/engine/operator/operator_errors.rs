@@ -1,6 +1,6 @@
-//! Slips: a node starts with another folder or other settings than it had, and cannot see that itself.
+//! Operator errors: a node starts with another folder or other settings than it had, and cannot see that itself.
 //!
-//! The atlas decides when the node starts. It allows a slip if the cluster promises to lose nothing by it:
+//! The atlas decides when the node starts. It allows an operator error if the cluster promises to lose nothing by it:
 //!
 //! | slip | allowed |
 //! | --- | --- |
@@ -8,8 +8,8 @@
 //! | an older or empty folder | if every other node remembers more than one batch that the folder lacks, the node is no quorum alone, and the other disks hold one |
 //! | other first members | if the folder has entries; for an empty one, if the node is no quorum of them alone |
 //!
-//! A node with an older or empty folder is an *impostor*. Its disk counts as damaged until it is renewed, and it must not go on
-//! running in a healed cluster. Not here: the times and targets of slips ([`crate::run::faults`]).
+//! A node with an older or empty folder is an *impostor*. Its disk counts as damaged until it is renewed, and it must not keep running
+//! in a healed cluster. Not here: the times and targets of operator errors ([`crate::run::faults`]).
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -36,7 +36,7 @@ use crate::systems::engine::settings;
 /// The time between two backups of each folder.
 const BACKUP_EVERY_NS: u64 = 100_000_000;
 
-/// The slips of a run. `M` is its state machine.
+/// The operator errors of a run. `M` is its state machine.
 #[derive(Clone, Debug)]
 pub(crate) struct OperatorErrors<M> {
     nodes: BTreeMap<u64, NodeErrors<M>>,
@@ -50,7 +50,7 @@ pub(crate) struct OperatorErrors<M> {
 struct NodeErrors<M> {
     /// Copies of its folder with their times, the oldest one first.
     backups: VecDeque<(u64, Folder<M>)>,
-    /// The slips that its next start meets.
+    /// The operator errors that its next start meets.
     waiting: Vec<Waiting<M>>,
     /// The fault whose clone runs, and the folder of the original.
     original: Option<(u32, Folder<M>)>,
@@ -142,7 +142,7 @@ impl<S: Subject> EngineHooks<S> {
         })
     }
 
-    /// Notes a slip for the next start of a node. Its backup is the newest one that is old enough, or else the oldest one.
+    /// Notes an operator error for the next start of a node. Its backup is the newest one that is old enough, or else the oldest one.
     pub(crate) fn plan_operator_error(&mut self, cx: &Context<'_, S>, node: NodeId, fault: u32, slip: Slip) {
         let now_ns = cx.now_ns();
         let backup = match slip {
@@ -157,7 +157,7 @@ impl<S: Subject> EngineHooks<S> {
         self.operator_errors.of(node).waiting.push(Waiting { fault, slip, backup });
     }
 
-    /// True if a slip has left a node without data that it has promised.
+    /// True if an operator error has left a node without data that it has promised.
     pub(crate) fn has_operator_error(&self, cx: &Context<'_, S>, node: NodeId) -> bool {
         let misses = |operator_errors: &NodeErrors<S::Machine>| {
             operator_errors.missed > 0 && last_on_disk(cx, node) < operator_errors.missed
@@ -188,7 +188,8 @@ impl<S: Subject> EngineHooks<S> {
         !(damages_files && operator_errors.is_edited)
     }
 
-    /// Carries out the slips of a node that is about to start. The settings come last, because their danger depends on the folder.
+    /// Carries out the operator errors of a node that is about to start. The settings come last, because their danger depends on the
+    /// folder.
     pub(crate) fn slip(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
         let mut waiting = std::mem::take(&mut self.operator_errors.of(node).waiting);
         waiting.sort_by_key(|waiting| matches!(waiting.slip, Slip::FirstMembers(_)));
@@ -217,7 +218,7 @@ impl<S: Subject> EngineHooks<S> {
         }
     }
 
-    /// Forgets the slips and the backups of a node that begins a new incarnation.
+    /// Forgets the operator errors and the backups of a node that begins a new incarnation.
     pub(crate) fn forget_operator_errors(&mut self, cx: &mut Context<'_, S>, node: NodeId) {
         self.correct_settings(cx, node);
         self.operator_errors.nodes.remove(&node.0);

@@ -63,7 +63,7 @@ impl<S: Subject> EngineHooks<S> {
                     // A new disk often comes with a new machine.
                     let change =
                         with_new_address(cx.plan, Change::default().renewed(id), id, mix(cx.plan.seed, node, cx.now_ns(), 0, 0));
-                    // A late copy of the order must not renew the member again, because its new folder would halt.
+                    // A late copy of the admin request must not renew the member again, because its new folder would halt.
                     let orders = members.iter().flat_map(|members| leaders.iter().map(move |leader| (*leader, members)));
                     for (leader, members) in orders {
                         let request = Request::Change(change.clone().only_if(members.clone()));

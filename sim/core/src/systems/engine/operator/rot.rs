@@ -1,7 +1,6 @@
 //! The bytes that rot if a fault chooses a segment or an entry of a log.
 //!
-//! The log is read as it lies on the disk, with the walk that people inspect logs with. Not here: the flips
-//! ([`crate::disk`]).
+//! The log is read as it is on the disk, with the walk that people inspect logs with. Not here: the flips ([`crate::disk`]).
 
 use std::ops::Range;
 
@@ -44,7 +43,7 @@ pub fn find(disk: &Disk, place: RotPlace) -> Option<(SegmentId, Range<u64>)> {
     }
 }
 
-/// Returns whether all damage of a disk lies in the payloads of entries. The atlas has then left their copies on other disks.
+/// Returns whether all damage of a disk is in the payloads of entries. The atlas has then left their copies on other disks.
 pub fn has_only_damaged_payloads<S: System>(cx: &Context<'_, S>, node: NodeId) -> bool {
     let payloads = |name: &FileName, content: &Content| {
         let mut places = Vec::new();

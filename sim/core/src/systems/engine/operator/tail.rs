@@ -48,7 +48,7 @@ impl Tail {
         self.frame.header.sequence.max(self.saved)
     }
 
-    /// True if the log has written nothing behind it. The header of a later segment would vouch for it.
+    /// True if the log has written nothing after it. The header of a later segment would vouch for it.
     pub fn is_last_write(&self) -> bool {
         let is_sealed = self.frame.records.iter().any(|record| matches!(record, Record::Sealed { .. }));
         self.is_newest && !is_sealed && self.saved <= self.frame.header.sequence
@@ -77,7 +77,7 @@ impl Tail {
     }
 }
 
-/// The highest number of a batch in a backup file, or 0. Such a file is an unfinished segment with data behind its header.
+/// The highest number of a batch in a backup file, or 0. Such a file is an unfinished segment with data after its header.
 fn last_saved(disk: &Disk) -> u64 {
     let saved =
         disk.promised_files().filter(|(name, _)| SegmentId::parse_unfinished(name).is_some()).filter_map(|(_, content)| {

@@ -1,13 +1,14 @@
-//! A drill of operators' orders in an idle cluster. A run accepts an order that fails, so a leader that refuses all would pass.
+//! A drill of operators' requests in an idle cluster. A run accepts an admin request that fails, so a leader that refuses all would
+//! pass.
 //!
 //! | the copies meet | they must |
 //! | --- | --- |
-//! | a handover to the leader itself, a learner or a witness; an order to campaign | refuse it |
-//! | a handover to a voter | follow that voter at once, and say so |
+//! | a leadership transfer to the leader itself, a learner or a witness; an admin request to campaign | refuse it |
+//! | a leadership transfer to a voter | follow that voter at once, and say so |
 //! | a change that takes the votes of all other replicas, and one that gives them back | commit each at once |
 //! | the removal of the leader | commit it, and follow another leader at once |
 //!
-//! Not here: orders among faults (`systems::engine::checks::operators`).
+//! Not here: admin requests among faults (`systems::engine::checks::operators`).
 
 use squall_raft::applier::StateMachine;
 use squall_raft::core::Core;
@@ -31,7 +32,7 @@ impl<M: StateMachine> Copies<M> {
         }
         let Some(successor) = self.followers().into_iter().find(can_lead) else { return Ok(()) };
         self.pass_interval()?;
-        // A handover waits for the state machine, and that of a copy may wait for its time or for a read.
+        // A leadership transfer waits for the state machine, and that of a copy may wait for its time or for a read.
         if self.nodes[&successor].0.applied() < self.nodes[&self.leader].0.applied() {
             return Ok(());
         }
@@ -47,7 +48,7 @@ impl<M: StateMachine> Copies<M> {
         self.nodes[&node].0.core()
     }
 
-    /// The members, if nothing excuses an order that fails. A copy never ends a snapshot that the original has begun.
+    /// The members, if nothing excuses an admin request that fails. A copy never ends a snapshot that the original has begun.
     fn settled_members(&self) -> Option<Configuration> {
         let core = self.core(self.leader).filter(|core| core.durable_log() == core.log().last())?;
         let is_able = |node: &Node<M>| !node.knows_older_release() && node.snapshots_under_way().is_empty();

@@ -18,7 +18,7 @@ use squall_raft::node::request::Request;
 
 use super::{Copies, Cost, input};
 
-/// The heartbeat intervals in which the copies make up for what was under way, and those that are judged.
+/// The heartbeat intervals in which the copies make up for what was in flight, and those that are judged.
 const INTERVALS: u32 = 2;
 
 /// The commands that come one after the other.

@@ -1,6 +1,6 @@
 //! A test with copies of an idle cluster's nodes. The copies get messages and disk operations without delay or loss.
 //!
-//! In a run, faults excuse a needless message or an order that fails. Here nothing does. Read next: `economy`, `orders`.
+//! In a run, faults excuse a needless message or an admin request that fails. Here nothing does. Read next: `economy`, `orders`.
 
 mod economy;
 mod admin_requests;

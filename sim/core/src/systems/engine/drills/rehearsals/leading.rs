@@ -6,7 +6,7 @@
 //! | the rejection of a follower whose log ends in an earlier term | skip all its entries of later terms at once |
 //! | a follower that has got a snapshot, and then falls further behind | purge its log all the same |
 //! | steady requests, while its own disk ends no write | admit few commands, and step down in time |
-//! | answers of all members that are no quorum | commit nothing new, serve no read, hand over to no other one, and step down |
+//! | answers of all members that are no quorum | commit nothing new, serve no read, transfer leadership to no other one, and step down |
 
 use bytes::Bytes;
 use squall_checkers::violation::Property::{AcknowledgedDurable, Bounded, Linearizability, Liveness};
@@ -73,7 +73,7 @@ impl Rehearsal {
         }
     }
 
-    /// One follower has an empty log. It takes the snapshot, and no entry behind it. The log must not grow with its lag.
+    /// One follower has an empty log. It takes the snapshot, and no entry after it. The log must not grow with its lag.
     fn leave_behind(&mut self, asked: &Envelope, prev: LogId, mut effects: Vec<Effect>) -> Verdict {
         let (slow, sent, head) = (asked.to.node, self.core.snapshot().index, self.core.log().head().index);
         let in_present_session = |core: &Core| {

@@ -236,7 +236,7 @@ impl Rehearsal {
         if self.core.lacks_state() {
             return self.breaks(Liveness, "campaigns, and has lost its state");
         }
-        // A candidate may have earlier grants, and go on with them.
+        // A candidate may have earlier grants, and continue with them.
         let is_new = effects.iter().any(|effect| matches!(effect, Effect::Observe(Observation::RoleChanged { .. })));
         let is_asked =
             |node| effects.iter().any(|sent| matches!(sent, Effect::Send { message, .. } if message.envelope.to.node == node));
@@ -276,7 +276,8 @@ impl Rehearsal {
         }
     }
 
-    /// Lets so many election timeouts pass, while all voters support the node. Returns the effects of their votes, if it has campaigned.
+    /// Lets so many election timeouts pass, while all voters support the node. Returns the effects of their votes, if it has
+    /// campaigned.
     fn elect(&mut self, timeouts: u32, voters: &[NodeId]) -> Option<Vec<Effect>> {
         let before = self.term();
         for _ in 0..timeouts {
@@ -287,12 +288,13 @@ impl Rehearsal {
             }
             self.write(&effects);
         }
-        // A candidate may have earlier answers, and go on with them.
+        // A candidate may have earlier answers, and continue with them.
         let term = Some(self.term()).filter(|term| *term > before)?;
         Some(voters.iter().flat_map(|voter| self.receive(*voter, term, Body::Vote { granted: true })).collect())
     }
 
-    /// Lets all voters elect a node whose uncommitted entry is damaged. Those that lack the entry would be a quorum only with the node.
+    /// Lets all voters elect a node whose uncommitted entry is damaged. Those that lack the entry would be a quorum only with the
+    /// node.
     fn seek_among_too_few(&mut self, lost: LogId, voters: &[NodeId]) -> Verdict {
         if self.elect(TIMEOUTS_IN_VAIN, voters).is_none() {
             return Ok(());

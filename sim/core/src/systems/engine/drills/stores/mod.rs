@@ -1,12 +1,13 @@
 //! A test of the log store by itself: it gets a drawn series of values and reads, and must agree with a model.
 //!
-//! A cluster seldom reads a segment while it is purged, or damages the one entry that names members. Here any step may follow any other.
+//! A cluster seldom reads a segment while it is purged, or damages the one entry that names members. Here any step may follow any
+//! other.
 //!
 //! | the store meets | it must |
 //! | --- | --- |
 //! | a crash, or an operation that fails | recover all that it has reported as durable, and of the rest whole values in their order |
 //! | requests for entries, beside writes and purges; some reads give a wrong byte | return each entry that stays in the log, as it was written |
-//! | a flipped bit in a payload | report this entry as damaged, know if it names members, and mend it durably |
+//! | a flipped bit in a payload | report this entry as damaged, know if it names members, and repair it durably |
 //! | a sector that is destroyed | answer a read, and at a start refuse the log or lose nothing unnoticed |
 //!
 //! Not here: the meaning of the values ([`super::catch_ups`]). Read next: `model`, `lone_store`.
@@ -144,7 +145,7 @@ fn destroy_sector(mut store: LoneStore, id: LogId) -> Result<(), String> {
     const SECTOR: u64 = SECTOR_BYTES as u64;
     let Some((segment, place)) = rot::find(store.disk(), RotPlace::Entry(id.index.0)) else { return Ok(()) };
     let before = DiskCopy::of(store.disk(), store.options).start().map_err(|error| format!("a start refuses: {error}"))?;
-    // The frame's header lies in the sector of the payload, or shortly before it.
+    // The frame's header is in the sector of the payload, or shortly before it.
     let offset = (place.start / SECTOR).saturating_sub(store.draw(2)).max(1) * SECTOR;
     let bytes = Bytes::from(vec![if store.draw(2) == 0 { 0 } else { 0xa5 }; SECTOR_BYTES]);
     let doubtful = store.durable_entries();

@@ -4,8 +4,8 @@
 //! anew when there is no healthy quorum. Some time does not count, because the cluster is not to blame:
 //!
 //! * No client waits, or no write has gone to the leader. Clients back off, and may wait for a dead node.
-//! * The quorum needs the time to catch up (`backlog`), or its leader to apply slow commands. This does not hold if the scenario states
-//!   its own bound.
+//! * The quorum needs the time to catch up (`backlog`), or its leader to apply slow commands. This does not hold if the scenario
+//!   states its own bound.
 //!
 //! The judge sets no alarm and sends no request, so it cannot change a run. Not here: the demands after the healing
 //! ([`super::demands`]).
